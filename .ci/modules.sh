@@ -10,8 +10,11 @@ files() {
 # modules prints the directory of every module, including those under testdata or internal.
 modules() { files go.mod '*/go.mod' | xargs -d '\n' dirname; }
 
-# nested_modules prints those that can be installed: all but the main module and those under testdata or internal.
-nested_modules() { modules | grep -vE '^\.$|(^|/)(testdata|internal)(/|$)'; }
+# installable keeps, of the module directories in its input, all but the main module and those under testdata or internal.
+installable() { grep -vE '^\.$|(^|/)(testdata|internal)(/|$)'; }
+
+# nested_modules prints the nested modules that can be installed.
+nested_modules() { modules | installable; }
 
 # workspace DIR prints the GOWORK under which the module in DIR builds against the checkout. Only a
 # nested module that is a command needs one, because go install forbids it to have a replace directive.

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/clatter-go/clatter/internal/version"
@@ -21,25 +22,31 @@ type release struct {
 	agent  string
 }
 
-var releases = [version.Released]*release{
-	{commit: "9f682cf148a3b6510ddea5b86f8fea04a038063c", level: version.First},
-	{commit: "4f9c7cbd3855d4261276602ec0fc82e3ddcde67b", level: version.Second},
-	{commit: "9b500a656cc4682c567fbcd160223eb20ac7e756", level: version.Third},
+// releases has the release of each build level, from the first.
+var releases []*release
+
+func readReleases() error {
+	list, err := os.ReadFile("../../.ci/releases.txt")
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(list)) {
+		if !strings.HasPrefix(line, "#") {
+			releases = append(releases, &release{commit: strings.TrimSpace(line), level: version.First + len(releases)})
+		}
+	}
+	if len(releases) != version.Released {
+		return fmt.Errorf(".ci/releases.txt lists %d releases, but version.Released is %d", len(releases), version.Released)
+	}
+	return nil
 }
 
 // checkout is the path of the agent that is built from the work tree.
 var checkout string
 
 // buildRelease builds the agent in the source of commit $1 with the tag $2, and writes it to $3.
-// The source keeps its path from run to run, so that Go's build cache holds its packages.
 const buildRelease = `
-	tree=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-compat/$1
-	if [ ! -d "$tree" ]; then
-		mkdir -p "${tree%/*}"
-		unpacked=$(mktemp -d "$tree.XXXX")
-		git -C ../.. archive "$1" | tar -xC "$unpacked"
-		mv -T "$unpacked" "$tree" || [ -d "$tree" ]
-	fi
+	tree=$(cd ../.. && . .ci/releases.sh && release_tree "$1")
 	mkdir "$3.src"
 	cp agent/*.go "$tree/go.sum" "$3.src"
 	cd "$3.src"
@@ -50,6 +57,9 @@ const buildRelease = `
 `
 
 func buildAgents(dir string) error {
+	if err := readReleases(); err != nil {
+		return err
+	}
 	checkout = filepath.Join(dir, "checkout")
 	builds := []*exec.Cmd{exec.Command("go", "build", "-ldflags=-w", "-o", checkout, "./agent")}
 	for _, r := range releases {
@@ -59,7 +69,7 @@ func buildAgents(dir string) error {
 	}
 	for _, build := range builds {
 		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build the agents (the clone must not be shallow): %w\n%s", err, out)
+			return fmt.Errorf("build the agents: %w\n%s", err, out)
 		}
 	}
 	return nil
