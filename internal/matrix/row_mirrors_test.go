@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/site"
 )
 
 // The condition acts on the site of the copy in one row, and on the source in the other.
@@ -47,6 +48,10 @@ func mirror(source, name string) program {
 			status, err := far.Mirrored(ctx, to)
 			if except(err, kv.ErrNotFound) != nil {
 				return err
+			}
+			if status.Refused { // the source was restored from a backup that is older than the copy
+				_, err := p.KV("").Put(ctx, site.MirrorInfo{To: to}.FollowKey(), nil)
+				return cmp.Or(err, errNotYet)
 			}
 			copied := 0
 			for _, err := range p.KV(to).Scan(ctx, c.id+"/") {

@@ -24,6 +24,7 @@ const (
 	SiteRequests
 	SiteMirrorSynced
 	SiteMirrorAge
+	SiteMirrorRefused
 	TwoPhaseInDoubt
 	TwoPhaseLost
 	TwoPhaseUnreachable
@@ -63,12 +64,13 @@ var Families = [count]Family{
 	OutboxUnreadable: {"clatter_outbox_unreadable", "1 while this node cannot read the table.", []string{"outbox"}, true},
 	OutboxRelayed:    {"clatter_outbox_relayed_total", "Rows that this node has relayed.", []string{"outbox"}, false},
 
-	SiteReachable:    {"clatter_site_reachable", "1 while this gateway reaches the site.", []string{"site"}, false},
-	SiteRoundTrip:    {"clatter_site_round_trip_seconds", "Last known round trip from this gateway to the site.", []string{"site"}, false},
-	SiteStreams:      {"clatter_site_streams", "Open streams of this gateway.", []string{"direction"}, false},
-	SiteRequests:     {"clatter_site_requests_total", "Commands, reads and watches at this gateway.", []string{"result"}, false},
-	SiteMirrorSynced: {"clatter_site_mirror_synced", "0 during the first copy or a repair of a mirror that this node runs.", []string{"site", "prefix"}, true},
-	SiteMirrorAge:    {"clatter_site_mirror_age_seconds", "Time since the source confirmed a mirror that this node runs.", []string{"site", "prefix"}, true},
+	SiteReachable:     {"clatter_site_reachable", "1 while this gateway reaches the site.", []string{"site"}, false},
+	SiteRoundTrip:     {"clatter_site_round_trip_seconds", "Last known round trip from this gateway to the site.", []string{"site"}, false},
+	SiteStreams:       {"clatter_site_streams", "Open streams of this gateway.", []string{"direction"}, false},
+	SiteRequests:      {"clatter_site_requests_total", "Commands, reads and watches at this gateway.", []string{"result"}, false},
+	SiteMirrorSynced:  {"clatter_site_mirror_synced", "0 during the first copy or a repair of a mirror that this node runs.", []string{"site", "prefix"}, true},
+	SiteMirrorRefused: {"clatter_site_mirror_refused", "1 while a mirror keeps its copy from a source that may have lost data.", []string{"site", "prefix"}, true},
+	SiteMirrorAge:     {"clatter_site_mirror_age_seconds", "Time since the source confirmed a mirror that this node runs.", []string{"site", "prefix"}, true},
 
 	APIRequests: {"clatter_api_requests_total", "Calls of this node's API that have ended.", []string{"method", "outcome"}, false},
 	APIOpen:     {"clatter_api_open", "What callers of this node's API have open.", []string{"kind"}, false},

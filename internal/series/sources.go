@@ -64,7 +64,7 @@ func (s Sample) alarming() bool {
 		return s.Value == 0 && slices.Contains(s.Labels[1:], "healthy")
 	case Shards:
 		return s.Value > 0 && !slices.Contains(s.Labels[1:], "running")
-	case ShardsWaiting, TwoPhaseInDoubt, TwoPhaseLost, TwoPhaseUnreachable:
+	case ShardsWaiting, TwoPhaseInDoubt, TwoPhaseLost, TwoPhaseUnreachable, SiteMirrorRefused:
 		return s.Value > 0
 	case SiteReachable, SiteMirrorSynced:
 		return s.Value == 0

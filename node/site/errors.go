@@ -22,6 +22,9 @@ var (
 	// ErrSiteChanged reports that another cluster has taken the site's name, so its revisions, tokens
 	// and sessions mean nothing to this [Remote]. The Remote has ended, and the error also matches
 	// [consensus.ErrClosed]. [Sites.At] returns a Remote for the new cluster.
+	//
+	// [Remote.Mirror] also returns it when it refuses a source whose state was replaced. That does not
+	// end the Remote.
 	ErrSiteChanged = errors.New("the site was bootstrapped again")
 )
 

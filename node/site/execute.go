@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node"
 )
 
 const (
@@ -287,6 +288,11 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 	res, err := x.cluster.QueryStale(ctx, &r.query, consensus.Staleness{MaxAge: time.Duration(f.args[0]), AtLeast: command.Rev(f.args[1])})
 	if err == nil && filter && res.Code == command.OK {
 		res.Body, err = x.g.cfg.Export.filterPage(res.Body)
+	}
+	if err == nil && r.query.Kind == command.QueryVersion { // see Remote.term
+		var status node.Status
+		status, err = x.g.node.Status(ctx)
+		res.Token = command.Token(status.Term)
 	}
 	if err == nil {
 		x.answer(ctx, f.id, res)

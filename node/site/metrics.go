@@ -28,10 +28,11 @@ func (g *gateway) metrics(add series.Add) {
 	add(series.SiteRequests, float64(stats.Malformed), "malformed")
 }
 
-// metrics reports the stored status of a mirror that this node works on.
+// metrics reports the stored status of a mirror that this node works on, or that has just refused its source here.
 func (m *mirror) metrics(add series.Add) {
 	c := m.cursor.Load()
 	add(series.SiteMirrorSynced, oneIf(c.Synced), c.Site, c.To)
+	add(series.SiteMirrorRefused, oneIf(c.Refused), c.Site, c.To)
 	if !c.Heard.IsZero() {
 		add(series.SiteMirrorAge, max(0, time.Since(c.Heard).Seconds()), c.Site, c.To)
 	}

@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +14,6 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/series"
 )
@@ -32,7 +29,8 @@ const maxFullPause = 30 * time.Second
 const skipPause = 8 * time.Second
 
 // Mirror is [Remote.Mirror] of whichever cluster has the site's name. Where that would fail with
-// [ErrSiteChanged], it keeps the copy, logs why, and continues once the site has restored a backup.
+// [ErrSiteChanged], it keeps the copy, logs why, and continues once the site has restored a current
+// backup or [MirrorInfo.FollowKey] is written.
 func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
 	var warned time.Time
 	for {
@@ -42,7 +40,7 @@ func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
 		}
 		if time.Since(warned) >= time.Minute {
 			warned = time.Now()
-			s.dir.host.Logger.Warn("a mirror waits for its source to be restored", "error", err)
+			s.dir.host.Logger.Warn("a mirror waits because its source has changed", "error", err)
 		}
 		if !await(ctx, 5*mirrorRetry, s.dir.ctx.Done()) {
 			return nil
@@ -65,8 +63,11 @@ func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
 // site, a loss of quorum and a full store, and logs the cause.
 //
 // The error is [ErrSiteChanged] if another cluster takes the site's name. A mirror of the new cluster
-// takes the copy over only if that has restored a backup and has keys below from, so that an empty
-// source never erases it. [Sites.Mirror] waits for that.
+// takes the copy over only if the source's keys prove that it was restored from a state with every
+// change of the copy. The same holds for a source that has re-formed after losing its majority.
+// Otherwise the mirror keeps the copy, sets [MirrorStatus].Refused and returns ErrSiteChanged, until
+// [MirrorInfo.FollowKey] is written. [Sites.Mirror] waits for that. A restore into the running source
+// is followed, even if the backup is older than the copy.
 func (r *Remote) Mirror(ctx context.Context, from, to string) error {
 	if err := r.mirror(ctx, from, to); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("mirror %s of site %s to %s: %w", display.Quote(from), display.Name(r.Name()), display.Quote(to), err)
@@ -136,14 +137,18 @@ func (m *mirror) run(ctx context.Context) error {
 		return err
 	}
 	defer series.Attach(kv.KeeperOf(m.local), m.metrics)()
-	if err := m.checkGenesis(ctx); err != nil {
+	genesis, err := m.remote.genesis(ctx) // the Remote keeps to the cluster that answers here
+	if err != nil {
+		return err
+	}
+	if err := m.checkRefusal(ctx); err != nil {
 		return err
 	}
 	if err := m.checkCycle(ctx); err != nil {
 		return err
 	}
-	for {
-		if !m.cursor.Load().Synced {
+	for c := m.cursor.Load(); ; c = m.cursor.Load() {
+		if !c.Synced || c.Genesis != genesis {
 			if err := m.repair(ctx); err != nil {
 				return err
 			}
@@ -152,17 +157,16 @@ func (m *mirror) run(ctx context.Context) error {
 			}
 		}
 		err := m.follow(ctx)
-		if err == nil {
-			continue
-		}
 		if errors.Is(err, errLongKey) { // the source may delete the key, but its history would keep it
 			return errors.Join(err, m.markUnsynced(ctx))
 		}
-		if !errors.Is(err, kv.ErrCompacted) {
-			return err
+		if errors.Is(err, kv.ErrCompacted) {
+			m.log.Warn("the source's history no longer reaches a mirror, so it compares all keys", "rev", m.cursor.Load().Rev)
+			if err = m.repair(ctx); err == nil {
+				err = m.checkCycle(ctx)
+			}
 		}
-		m.log.Warn("the source's history no longer reaches a mirror, so it compares all keys", "rev", m.cursor.Load().Rev)
-		if err := m.markUnsynced(ctx); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -208,39 +212,6 @@ func (m *mirror) load(ctx context.Context) error {
 func (c *cursor) inTheWay() error {
 	return invalid("%s already mirrors %s of site %s: use another prefix, or delete those keys and the key %s",
 		display.Quote(c.To), display.Quote(c.From), display.Name(c.Site), display.Quote(MirrorPrefix+c.To))
-}
-
-// checkGenesis compares the site with the one that the copy came from, and accepts a restored
-// successor. The Remote keeps to the cluster that answers here, so once is enough.
-func (m *mirror) checkGenesis(ctx context.Context) error {
-	genesis, err := m.remote.genesis(ctx)
-	if err != nil {
-		return err
-	}
-	old := m.cursor.Load()
-	if old.Genesis == 0 || old.Genesis == genesis {
-		return nil
-	}
-	restored, err := m.sourceRestored(ctx)
-	if err != nil {
-		return err
-	}
-	if restored {
-		m.log.Warn("the source of a mirror was restored into a new cluster, so the mirror compares all keys")
-		return m.commit(ctx, nil, &MirrorStatus{Heard: old.Heard})
-	}
-	return fmt.Errorf("%w, and the copy is of the old one: restore a backup there, mirror into a new prefix, or delete the copy and the key %s",
-		ErrSiteChanged, display.Quote(MirrorPrefix+m.to))
-}
-
-// sourceRestored reports whether the source has a key, and its revision is from after a restore.
-func (m *mirror) sourceRestored(ctx context.Context) (bool, error) {
-	var page command.KeyList
-	res, err := m.remote.client.Query(ctx, &command.Query{Kind: command.QueryScan, Name: m.from, Limit: 1})
-	if err == nil {
-		err = cmp.Or(session.Refused("read the source", res), command.Decode(res.Body, &page))
-	}
-	return len(page.Entries) > 0 && command.IncarnationOf(page.Entries[0].Rev) > 0, err
 }
 
 // overlap reports whether a key can have both prefixes.

@@ -39,6 +39,8 @@ type step struct {
 	bytes int // of the values
 	rev   kv.Rev
 	heard time.Time
+	last  lastChange // up to rev
+	term  uint64     // of the source before the step was read; 0 if unknown
 
 	repair bool // the edits are the differences between copy and source, and may be split
 }
@@ -51,15 +53,20 @@ func (m *mirror) fitsWithCursor(edits, size int) bool {
 }
 
 // follow applies the source's changes after the cursor until it fails. It returns nil if it has skipped
-// ahead, and must then be called again.
+// ahead or termRefresh has passed, and must then be called again.
 func (m *mirror) follow(ctx context.Context) error {
+	term, err := m.remote.term(ctx, termRefresh)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	steps := make(chan step, kv.MaxOps)
 	var ended error // read after steps is closed
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	defer cancel()
-	from := m.cursor.Load().Rev
+	from := m.cursor.Load()
 	reader.Go(func() {
 		defer close(steps)
 		ended = m.read(ctx, from, steps)
@@ -71,19 +78,20 @@ func (m *mirror) follow(ctx context.Context) error {
 		for !carried && len(steps) > 0 {
 			next = <-steps
 			if carried = batch.bytes+next.bytes > mergeBytes || !m.fitsWithCursor(len(batch.edits)+len(next.edits), batch.bytes+next.bytes); !carried {
-				batch = step{edits: append(batch.edits, next.edits...), bytes: batch.bytes + next.bytes, rev: next.rev, heard: next.heard}
+				batch = step{edits: append(batch.edits, next.edits...), bytes: batch.bytes + next.bytes, rev: next.rev, heard: next.heard, last: next.last}
 			}
 		}
 		if len(batch.edits) > 0 || batch.heard.Sub(m.cursor.Load().Heard).Abs() >= heardInterval {
 			if m.cursor.Load().Stale() { // the checks of other mirrors have left this one out
 				m.loop = loopCheck{}
 			}
+			batch.term = term
 			if err := m.apply(ctx, batch); errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown) {
 				return m.skipAhead(ctx, batch, err)
 			} else if err != nil {
 				return err
 			}
-			if err := m.checkLoop(ctx); err != nil {
+			if err := m.checkLoop(ctx); err != nil || time.Since(began) >= termRefresh {
 				return err
 			}
 		}
@@ -95,20 +103,25 @@ func (m *mirror) follow(ctx context.Context) error {
 }
 
 // read sends each transaction of the source, and each sign of life, as a step.
-func (m *mirror) read(ctx context.Context, from kv.Rev, steps chan<- step) error {
+func (m *mirror) read(ctx context.Context, start *cursor, steps chan<- step) error {
 	var s step
+	from, last := start.Rev, start.Last
 	for c, err := range m.remote.KV("").Watch(ctx, m.from, kv.From(from)) {
 		if err != nil {
 			return err
 		}
 		if c.Kind != kv.Synced {
-			s.add(edit{strings.TrimPrefix(c.Entry.Key, m.from), c.Entry.Value, c.Kind == kv.Delete})
+			key := strings.TrimPrefix(c.Entry.Key, m.from)
+			s.add(edit{key, c.Entry.Value, c.Kind == kv.Delete})
+			if last.Any = counterOf(c.Rev); c.Kind != kv.Delete {
+				last.put(key, c.Entry.Rev)
+			}
 		}
 		if len(s.edits) > 0 && !c.Last {
 			continue
 		}
 		from = max(from, c.Rev)
-		s.rev, s.heard = from, time.Now()
+		s.rev, s.heard, s.last = from, time.Now(), last
 		select {
 		case steps <- s:
 			s = step{}
@@ -130,9 +143,10 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 			return fmt.Errorf("%w: %s would have more than %d bytes: use a shorter local prefix, or a shorter key at the source", errLongKey, display.Quote(m.from+e.key), kv.MaxKey)
 		}
 	}
-	status := MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}
+	next := cursor{MirrorInfo: m.cursor.Load().MirrorInfo, Genesis: m.remote.client.Genesis(), Term: s.term, Last: s.last}
+	next.MirrorStatus = MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}
 	if m.fitsWithCursor(len(s.edits), s.bytes) && (!s.repair || s.bytes <= mergeBytes) {
-		return m.commit(ctx, s.edits, &status)
+		return m.commit(ctx, s.edits, &next)
 	}
 	split := s.repair || len(s.edits) > kv.MaxOps || s.bytes > kv.MaxValue
 	if c := m.cursor.Load(); c.Genesis == 0 || c.Synced && split {
@@ -150,31 +164,25 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 		}
 		rest = rest[n:]
 	}
-	return m.commit(ctx, nil, &status)
+	return m.commit(ctx, nil, &next)
 }
 
 // markUnsynced makes this mirror, or its successor, repair the copy.
 func (m *mirror) markUnsynced(ctx context.Context) error {
-	status := m.cursor.Load().MirrorStatus
-	if status.Synced { // the repair may be what frees a full store
+	next := *m.cursor.Load()
+	if next.Synced { // the repair may be what frees a full store
 		ctx = headroom.ForWork(ctx)
 	}
-	status.Synced = false
-	return m.commit(ctx, nil, &status)
+	next.Synced, next.Genesis = false, m.remote.client.Genesis()
+	return m.commit(ctx, nil, &next)
 }
 
-// commit writes edits and, unless it is nil, the status in one transaction under the leadership.
-func (m *mirror) commit(ctx context.Context, edits []edit, status *MirrorStatus) error {
-	next := *m.cursor.Load()
-	var encoded []byte
-	if status != nil {
-		next.MirrorStatus, next.Genesis = *status, m.remote.client.Genesis()
-		encoded = next.encode()
-	}
+// commit writes edits and, unless it is nil, the cursor in one transaction under the leadership.
+func (m *mirror) commit(ctx context.Context, edits []edit, next *cursor) error {
 	_, err := m.local.Txn(ctx, func(tx *kv.Tx) error {
 		guard := []kv.PutOption{m.guard} // one guards the whole transaction
-		if status != nil {
-			tx.Put(MirrorPrefix+m.to, encoded, guard...)
+		if next != nil {
+			tx.Put(MirrorPrefix+m.to, next.encode(), guard...)
 			guard = nil
 		}
 		for _, e := range edits {
@@ -190,6 +198,8 @@ func (m *mirror) commit(ctx context.Context, edits []edit, status *MirrorStatus)
 	if err != nil {
 		return fmt.Errorf("write the copy: %w", err)
 	}
-	m.cursor.Store(&next)
+	if next != nil {
+		m.cursor.Store(next)
+	}
 	return nil
 }

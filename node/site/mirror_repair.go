@@ -2,7 +2,9 @@ package site
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -13,11 +15,16 @@ import (
 
 // repair makes the copy equal to the source's current state, and writes only the differences.
 func (m *mirror) repair(ctx context.Context) error {
-	s, _, err := m.compare(ctx)
+	d, err := m.compare(ctx)
 	if err != nil {
 		return err
 	}
-	return m.applyRepair(ctx, s)
+	if m.cursor.Load().Synced {
+		if err := m.markUnsynced(ctx); err != nil {
+			return err
+		}
+	}
+	return m.applyRepair(ctx, d.step)
 }
 
 // skipAhead repairs the copy after a full store has refused a step, whose values the source may have
@@ -26,10 +33,11 @@ func (m *mirror) skipAhead(ctx context.Context, refused step, refusal error) err
 	if !m.maySkip || len(refused.edits) == 0 {
 		return refusal
 	}
-	s, local, err := m.compare(ctx)
+	d, err := m.compare(ctx)
 	if err != nil {
 		return err
 	}
+	s, local := d.step, d.local
 	keys, size := local.growth(s.edits)
 	if refusedKeys, refusedSize := local.growth(refused.edits); keys >= refusedKeys && size >= refusedSize {
 		return refusal
@@ -49,36 +57,74 @@ func (m *mirror) applyRepair(ctx context.Context, s step) error {
 	return nil
 }
 
-// compare returns the step from the copy to the source's current state. Edits that free capacity come first.
-func (m *mirror) compare(ctx context.Context) (step, copySizes, error) {
-	s, source, local := step{repair: true}, map[string][]byte{}, copySizes{}
-	for c, err := range m.remote.KV("").Watch(ctx, m.from) { // unlike Scan, it tells the revision
-		if err != nil {
-			return s, nil, err
-		}
-		if c.Kind == kv.Synced {
-			s.rev, s.heard = c.Rev, time.Now()
-			break
-		}
-		source[strings.TrimPrefix(c.Entry.Key, m.from)] = c.Entry.Value
+// difference is the step from the copy to the source's current state, and what was seen on the way.
+type difference struct {
+	step
+	local    copySizes
+	evidence evidence
+}
+
+// compare returns the difference between the copy and the source, or an error if the mirror must not
+// apply it. Edits that free capacity come first.
+func (m *mirror) compare(ctx context.Context) (*difference, error) {
+	c := m.cursor.Load()
+	d := &difference{step: step{repair: true}, local: copySizes{}, evidence: newEvidence(c)}
+	source, err := m.readSource(ctx, &d.step)
+	if err != nil {
+		return nil, err
+	}
+	if c.Rev != 0 { // the revisions of the deletions since then are unknown
+		d.last.Any = counterOf(d.rev)
 	}
 	for e, err := range m.local.Scan(ctx, m.to) {
 		if err != nil {
-			return s, nil, err
+			return nil, err
 		}
 		key := e.Key[len(m.to):]
-		local[key] = len(key) + len(e.Value)
-		if value, exists := source[key]; !exists || len(value) < len(e.Value) {
-			s.add(edit{key: key, value: value, delete: !exists})
+		d.local[key] = len(key) + len(e.Value)
+		theirs, exists := source[key]
+		if !exists {
+			d.evidence.onlyInCopy()
+			d.add(edit{key: key, delete: true})
+			continue
+		}
+		equal := bytes.Equal(theirs.Value, e.Value)
+		d.evidence.inBoth(key, theirs, equal)
+		if len(theirs.Value) < len(e.Value) {
+			d.add(edit{key: key, value: theirs.Value})
 			delete(source, key)
-		} else if bytes.Equal(value, e.Value) {
+		} else if equal {
 			delete(source, key)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(source)) {
-		s.add(edit{key: key, value: source[key]})
+		if _, copied := d.local[key]; !copied {
+			d.evidence.onlyInSource(source[key])
+		}
+		d.add(edit{key: key, value: source[key].Value})
 	}
-	return s, local, nil
+	return d, m.admit(ctx, d)
+}
+
+// readSource returns the source's keys without their prefix, and describes that state in s.
+func (m *mirror) readSource(ctx context.Context, s *step) (keys map[string]kv.Entry, err error) {
+	if s.term, err = m.remote.term(ctx, termRefresh); err != nil {
+		return nil, err
+	}
+	keys = map[string]kv.Entry{}
+	for c, err := range m.remote.KV("").Watch(ctx, m.from) { // unlike Scan, it tells the revision
+		if err != nil {
+			return nil, err
+		}
+		if c.Kind == kv.Synced {
+			s.rev, s.heard = c.Rev, time.Now()
+			return keys, nil
+		}
+		key := strings.TrimPrefix(c.Entry.Key, m.from)
+		keys[key] = c.Entry
+		s.last.put(key, c.Entry.Rev)
+	}
+	return nil, cmp.Or(context.Cause(ctx), errors.New("the source's keys ended early"))
 }
 
 // copySizes has the bytes of each key of a copy, including its value.

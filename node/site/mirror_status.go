@@ -25,6 +25,9 @@ type MirrorStatus struct {
 	// Heard is when the source last confirmed Rev, by the clock of the node that mirrors. It advances
 	// every few seconds while the mirror runs and the source has a quorum.
 	Heard time.Time `json:"heard"`
+	// Refused is true while the mirror keeps its copy from a source whose state was replaced, and which
+	// may lack data of the copy. See [MirrorInfo.FollowKey].
+	Refused bool `json:"refused,omitempty"`
 }
 
 // MirrorInfo describes a mirror in this cluster.
@@ -34,6 +37,11 @@ type MirrorInfo struct {
 	To   string `json:"to"`
 	MirrorStatus
 }
+
+// FollowKey returns the local key that overrules a refusal. Once it is written, with any value, the
+// mirror makes the copy equal to the source's present keys, which deletes what the source lacks. The
+// mirror then removes the key. A key that was written before the refusal has no effect.
+func (m MirrorInfo) FollowKey() string { return MirrorPrefix + m.To + followSuffix }
 
 // mirrorSilence is how long a working mirror may go without advancing Heard.
 const mirrorSilence = 15 * time.Second
@@ -46,6 +54,11 @@ func (s MirrorStatus) Stale() bool { return time.Since(s.Heard) > mirrorSilence 
 type cursor struct {
 	MirrorInfo
 	Genesis uint64 `json:"genesis,string"`
+
+	// Older releases ignore these fields, and leave them out when they write the cursor.
+	Term          uint64     `json:"term,omitempty"` // a Raft term of the source in which it had Rev, or an earlier one
+	Last          lastChange `json:"last,omitzero"`
+	RefusedSource sourceID   `json:"refused_source,omitzero"`
 
 	malformed error // if set, only To is valid
 }

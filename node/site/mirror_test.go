@@ -197,10 +197,10 @@ func TestAMirrorWaitsUntilANewClusterIsRestored(t *testing.T) {
 		fra, nyc, r := pair(f, exportSource)
 		ctx, sites := t.Context(), fra.Sites(0)
 		putAll(t, nyc.Node(0).KV("src/"), "k", 1, "saved")
-		var backup bytes.Buffer
-		require.NoError(t, nyc.Node(0).Admin().Snapshot(ctx, &backup))
 		go func() { assert.NoError(t, sites.Mirror(ctx, "nyc", "src/", "copy/")) }()
 		awaitMirror(t, r, "copy/", putAll(t, nyc.Node(0).KV("src/"), "k", 2, "later"))
+		var backup bytes.Buffer
+		require.NoError(t, nyc.Node(0).Admin().Snapshot(ctx, &backup))
 
 		nyc.Crash(0)
 		successor := f.Add("nyc", 1, 1, exportSource).Node(0)
@@ -208,7 +208,7 @@ func TestAMirrorWaitsUntilANewClusterIsRestored(t *testing.T) {
 		require.Len(t, keysOf(t, fra.Node(0), "copy/"), 2)
 		require.NoError(t, successor.Admin().Restore(ctx, &backup))
 		awaitMirror(t, r, "copy/", putAll(t, successor.KV("src/"), "new", 1, "v"))
-		require.Equal(t, map[string]string{"k0": "saved", "new0": "v"}, keysOf(t, fra.Node(0), "copy/"))
+		require.Equal(t, map[string]string{"k0": "later", "k1": "later", "new0": "v"}, keysOf(t, fra.Node(0), "copy/"))
 	})
 }
 

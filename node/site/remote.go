@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/counter"
@@ -34,6 +35,8 @@ type Remote struct {
 	keeper *session.Keeper
 	queues *workqueue.Engine
 	ids    counter.IDs
+
+	seenTerm atomic.Pointer[seenTerm]
 
 	once    sync.Once
 	catalog *service.Catalog
@@ -72,11 +75,30 @@ func (r *Remote) Name() string { return r.client.site }
 // genesis returns the identity of the site's cluster. The first call waits until the site answers.
 func (r *Remote) genesis(ctx context.Context) (uint64, error) {
 	if r.client.Genesis() == 0 {
-		if _, err := r.client.Query(ctx, &command.Query{Kind: command.QueryVersion}); err != nil {
+		if _, err := r.term(ctx, 0); err != nil {
 			return 0, err
 		}
 	}
 	return r.client.Genesis(), context.Cause(r.client.ctx)
+}
+
+// term returns the Raft term of the site's cluster, or 0 if its gateway is of an older release.
+// It asks the site unless it has an answer that is younger than maxAge.
+func (r *Remote) term(ctx context.Context, maxAge time.Duration) (uint64, error) {
+	if seen := r.seenTerm.Load(); seen != nil && time.Since(seen.at) < maxAge {
+		return seen.term, nil
+	}
+	res, err := r.client.Query(ctx, &command.Query{Kind: command.QueryVersion})
+	if err != nil {
+		return 0, err
+	}
+	r.seenTerm.Store(&seenTerm{uint64(res.Token), time.Now()})
+	return uint64(res.Token), nil
+}
+
+type seenTerm struct {
+	term uint64
+	at   time.Time
 }
 
 // KV returns the site's keys below prefix.

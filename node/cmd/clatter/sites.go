@@ -66,9 +66,12 @@ func mirrorTable(mirrors []site.MirrorInfo) *table {
 	t := newTable("MIRROR", "SITE", "SOURCE", "STATE", "REVISION", "HEARD")
 	for _, m := range mirrors {
 		state, heard := cell{text: "current"}, ""
-		if !m.Synced {
+		switch {
+		case m.Refused:
+			state = cell{"refuses its source", red}
+		case !m.Synced:
 			state = cell{"incomplete", yellow}
-		} else if m.Stale() {
+		case m.Stale():
 			state = cell{"stale", red}
 		}
 		if !m.Heard.IsZero() {
