@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -203,17 +204,19 @@ func awaitVersion(t *testing.T, all []*process, want int) {
 // snapshot makes the cluster write until each of the nodes has taken a new snapshot.
 func snapshot(t *testing.T, all ...*process) {
 	t.Helper()
+	before := map[*process]string{}
 	for _, p := range all {
-		newest := func() string {
-			names, err := filepath.Glob(filepath.Join(p.dir, "consensus", "raft", "*.snap"))
-			require.NoError(t, err)
-			require.NotEmpty(t, names)
-			return names[len(names)-1]
-		}
-		before := newest()
-		eventually(t, "a snapshot on "+p.name, func() bool {
-			all[0].must("pad")
-			return newest() != before
-		})
+		before[p] = p.newestSnapshot()
 	}
+	eventually(t, "new snapshots", func() bool {
+		all[0].must("bulk")
+		return !slices.ContainsFunc(all, func(p *process) bool { return p.newestSnapshot() == before[p] })
+	})
+}
+
+func (p *process) newestSnapshot() string {
+	names, err := filepath.Glob(filepath.Join(p.dir, "consensus", "raft", "*.snap"))
+	require.NoError(p.t, err)
+	require.NotEmpty(p.t, names)
+	return names[len(names)-1]
 }

@@ -4,8 +4,17 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/clatter-go/clatter/node"
 )
 
+// The first two releases have neither a backup store nor the calls that these commands use.
+
 func fillThird(context.Context, *node.Node) error { return nil }
+
+func setBackupDir(*node.Config, string) {}
+
+func backlogCommand(_ context.Context, _ *node.Node, command, _ string) (string, error) {
+	return "", fmt.Errorf("unknown command %q", command)
+}

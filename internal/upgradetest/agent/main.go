@@ -40,6 +40,8 @@ func run() error {
 	flag.StringVar(&cfg.Dir, "dir", "", "data directory")
 	flag.StringVar(&cfg.Listen, "listen", "", "loopback address")
 	flag.IntVar(&cfg.Expect, "expect", 0, "nodes that bootstrap the cluster")
+	flag.IntVar(&cfg.Standbys, "standbys", 0, "Config.Standbys")
+	backupDir := flag.String("backup-dir", "", "backup store; ignored by the first two releases")
 	join := flag.String("join", "", "seeds, separated by spaces")
 	wait := flag.Duration("finalize-after", -1, "Config.FinalizeAfter; ignored by the first release")
 	crashAt := flag.String("crash-at", "", "step of a finalization at which the process kills itself")
@@ -54,6 +56,7 @@ func run() error {
 	}
 	cfg.Join = strings.Fields(*join)
 	setFinalizeAfter(&cfg, *wait)
+	setBackupDir(&cfg, *backupDir)
 	env := seam.Env{Retain: seam.Retention{Entries: snapshotEvery, Snapshot: 1 << 20, Trail: 16 << 10, Keep: 1 << 20}}
 	if *crashAt != "" {
 		env.FS = newCrashingFS(*crashAt)
@@ -115,6 +118,8 @@ func (a *agent) answer(command, arg string) (string, error) {
 			}
 		}
 		return "null", nil
+	case "bulk":
+		return "null", writeBulk(ctx, n)
 	case "saga":
 		return sagaCommand(ctx, n, arg)
 	case "fill":
@@ -137,7 +142,19 @@ func (a *agent) answer(command, arg string) (string, error) {
 	case "rest":
 		return number(a.load.stop())
 	}
-	return "", fmt.Errorf("unknown command %q", command)
+	return backlogCommand(ctx, n, command, arg)
+}
+
+// writeBulk adds 1 MiB to the log and nothing to the state. Unlike a number of entries, a long log
+// causes a snapshot however recent the last one is.
+func writeBulk(ctx context.Context, n *node.Node) error {
+	store, value := n.KV("bulk/"), make([]byte, 64<<10)
+	for range 16 {
+		if _, err := store.Put(ctx, "key", value); err != nil {
+			return err
+		}
+	}
+	return errorOf(store.Delete(ctx, "key"))
 }
 
 func number(n int64, err error) (string, error) { return strconv.FormatInt(n, 10), err }

@@ -1,0 +1,270 @@
+//go:build upgrade && unix
+
+package upgradetest
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// The third release cannot read a snapshot or backup that has a schedule and more than 64 KiB of
+// tasks, although what it writes is whole. These tests follow the steps in docs/upgrading.md.
+
+const (
+	// unreadable is part of the error with which the release refuses such a state.
+	unreadable = "malformed message"
+
+	// enoughTasks is a backlog that the release cannot read.
+	enoughTasks = 5000
+)
+
+func third() *release { return releases[version.Third-version.First] }
+
+// startThird starts a cluster of the third release with a schedule and a backlog.
+func startThird(t *testing.T, size, tasks int, flags ...string) []*process {
+	all := startCluster(t, slices.Repeat([]string{third().agent}, size), flags...)
+	all[0].must("finalize")
+	awaitVersion(t, all, version.Third)
+	if size > 3 {
+		eventually(t, "a standby", func() bool {
+			return slices.ContainsFunc(all[3:], func(p *process) bool { return p.status().Applied > 0 })
+		})
+	}
+	for _, p := range all {
+		p.must("schedule")
+	}
+	all[0].must("submit " + strconv.Itoa(tasks))
+	return all
+}
+
+func (p *process) number(command string) int {
+	p.t.Helper()
+	n, err := strconv.Atoi(p.must(command))
+	require.NoError(p.t, err)
+	return n
+}
+
+// contents counts what a cluster stores. The agent checks that tasks and ticks have no gap or repeat.
+type contents struct{ tasks, ticks, rounds int }
+
+func (p *process) contents() contents {
+	p.t.Helper()
+	return contents{tasks: p.number("tasks"), ticks: p.number("ticks"), rounds: p.number("count rounds")}
+}
+
+// requireContents allows more ticks, because the schedule may have run since.
+func (p *process) requireContents(want contents) {
+	p.t.Helper()
+	got := p.contents()
+	require.GreaterOrEqual(p.t, got.ticks, want.ticks)
+	got.ticks = want.ticks
+	require.Equal(p.t, want, got)
+}
+
+// replicas returns the voters and standbys.
+func replicas(all []*process) []*process {
+	s := all[0].status()
+	return slices.DeleteFunc(slices.Clone(all), func(p *process) bool {
+		return !slices.Contains(s.Voters, p.name) && !slices.Contains(s.Standbys, p.name)
+	})
+}
+
+// nextToUpgrade picks a node without a replica, or else a standby, or else a follower, or else the
+// leader. In that order every slot that becomes free goes to an upgraded node, which can read the
+// snapshot that it is then sent.
+func nextToUpgrade(old []*process) *process {
+	s := old[0].status()
+	rank := func(p *process) int {
+		switch {
+		case p.name == s.Leader:
+			return 3
+		case slices.Contains(s.Voters, p.name):
+			return 2
+		case slices.Contains(s.Standbys, p.name):
+			return 1
+		}
+		return 0
+	}
+	return slices.MinFunc(old, func(a, b *process) int { return rank(a) - rank(b) })
+}
+
+// rollOffThird upgrades every node under load, and returns the number of rounds that the load has made.
+func rollOffThird(t *testing.T, all []*process) (rounds int) {
+	for _, p := range all {
+		p.must("load")
+	}
+	for old := slices.Clone(all); len(old) > 0; {
+		p := nextToUpgrade(old)
+		old = slices.DeleteFunc(old, func(other *process) bool { return other == p })
+		rounds += p.number("rest") // fails if any call has failed
+		p.leave()
+		p.restart(checkout)
+		p.must("schedule")
+		p.must("load")
+	}
+	for _, p := range all {
+		rounds += p.number("rest")
+		require.NotContains(t, p.logged(), unreadable, p.name)
+	}
+	return rounds
+}
+
+// restartAll kills all nodes, starts them with the checkout and waits until they are ready.
+func restartAll(t *testing.T, all []*process) {
+	for _, p := range all {
+		p.kill()
+	}
+	for _, p := range all {
+		require.NoError(t, p.start(checkout))
+	}
+	for _, p := range all {
+		p.must("ready")
+	}
+}
+
+// restored returns a node of a new cluster that has restored the backup.
+func restored(t *testing.T, backup string) *process {
+	p := startCluster(t, []string{checkout})[0]
+	p.must("finalize")
+	p.must("restore " + backup)
+	return p
+}
+
+func TestALargeClusterOfTheThirdReleaseIsUpgradedRestartedAndRestored(t *testing.T) {
+	t.Parallel()
+	const tasks = 100_000
+	before, after := filepath.Join(t.TempDir(), "before"), filepath.Join(t.TempDir(), "after")
+	all := startThird(t, 5, tasks, "-standbys", "1")
+	snapshot(t, replicas(all)...)
+	old := contents{tasks: tasks, ticks: all[0].number("ticks")}
+	all[0].must("backup " + before)
+
+	rounds := rollOffThird(t, all)
+	awaitVersion(t, all, version.Third)
+	current := contents{tasks: tasks, ticks: all[0].number("ticks"), rounds: rounds}
+	require.Greater(t, current.ticks, old.ticks)
+	all[0].requireContents(current)
+
+	all[0].must("finalize")
+	awaitVersion(t, all, version.Newest)
+	snapshot(t, replicas(all)...)
+	restartAll(t, all)
+	requireAgreement(t, replicas(all))
+	all[0].requireContents(current)
+	all[0].must("backup " + after)
+
+	all[0].must("restore " + before)
+	all[1].requireContents(old)
+	requireAgreement(t, replicas(all))
+	for _, p := range all {
+		p.kill()
+	}
+
+	p := restored(t, after)
+	p.requireContents(current)
+	p.must("schedule")
+	eventually(t, "further ticks", func() bool { return p.number("ticks") > current.ticks })
+	require.Equal(t, tasks, p.number("drain"))
+	t.Logf("%d rounds of a lock, a write and a task, with no failed call", rounds)
+}
+
+func TestAThirdReleaseClusterWithoutDisksIsUpgradedUnderLoad(t *testing.T) {
+	t.Parallel()
+	all := startThird(t, 4, enoughTasks, "-dir", "")
+	for range 3 {
+		all[0].must("bulk") // so that the log is compacted, and each restarted node needs a snapshot
+	}
+	rounds := rollOffThird(t, all)
+	all[0].requireContents(contents{tasks: enoughTasks, ticks: 1, rounds: rounds})
+}
+
+func TestDirectoriesThatTheThirdReleaseCannotReadOpenWhole(t *testing.T) {
+	t.Parallel()
+	all := startThird(t, 3, enoughTasks)
+	all[0].must("add rounds")
+	snapshot(t, all...)
+	want := all[0].contents()
+	for _, p := range all {
+		p.kill()
+		stored := p.stored()
+		require.ErrorContains(t, p.start(third().agent), unreadable)
+		require.Equal(t, stored, p.stored())
+	}
+
+	recovered := filepath.Join(t.TempDir(), "recovered")
+	out, err := exec.Command(checkout, "-dir", all[0].dir, "-recover-to", recovered).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	restored(t, recovered).requireContents(want)
+
+	restartAll(t, all)
+	all[0].requireContents(want)
+	requireAgreement(t, all)
+}
+
+func TestAThirdReleaseNodeThatFailedOnASentSnapshotRecoversByAnUpgrade(t *testing.T) {
+	t.Parallel()
+	all := startThird(t, 4, enoughTasks)
+	snapshot(t, all...)
+	standby := all[3]
+	standby.kill()
+	standby.args = append(standby.args, "-dir", t.TempDir()) // its disk is replaced
+	require.NoError(t, standby.start(third().agent))
+	eventually(t, "the end of the replica", func() bool {
+		err := standby.fails("status")
+		return err != nil && strings.Contains(err.Error(), unreadable)
+	})
+	standby.must("add rounds") // it goes on as a client
+
+	standby.leave()
+	standby.restart(checkout)
+	eventually(t, "a replica", func() bool { return standby.status().Applied > 0 })
+	requireAgreement(t, all)
+	standby.requireContents(contents{tasks: enoughTasks, rounds: 1})
+}
+
+func TestAThirdReleaseClusterThatWasScaledToZeroReturnsFromItsStore(t *testing.T) {
+	t.Parallel()
+	all := startThird(t, 3, enoughTasks, "-dir", "", "-backup-dir", t.TempDir())
+	all[0].must("add rounds")
+	want := all[0].contents()
+	for _, p := range all {
+		p.leave()
+	}
+
+	for _, p := range all {
+		require.NoError(t, p.start(third().agent))
+	}
+	eventually(t, "the release's refusal", func() bool {
+		return slices.ContainsFunc(all, func(p *process) bool { return strings.Contains(p.logged(), unreadable) })
+	})
+	require.Error(t, all[0].fails("ready 1s"))
+
+	restartAll(t, all)
+	all[0].requireContents(want)
+}
+
+// Apply decodes a backup, so replicas of both builds must agree on whether it can be read.
+func TestARestoreDuringAnUpgradeFromTheThirdReleaseKeepsTheReplicasEqual(t *testing.T) {
+	t.Parallel()
+	backup := filepath.Join(t.TempDir(), "backup")
+	all := startThird(t, 3, enoughTasks)
+	all[0].must("backup " + backup)
+	all[0].must("add rounds")
+	old, current := all[0], all[2]
+	current.leave()
+	current.restart(checkout)
+
+	require.ErrorContains(t, old.fails("restore "+backup), unreadable)
+	current.requireContents(contents{tasks: enoughTasks, rounds: 1})
+	current.must("restore " + backup)
+	old.requireContents(contents{tasks: enoughTasks})
+	requireAgreement(t, all)
+}
