@@ -77,14 +77,9 @@ func (h *history) memory() uint64 {
 	return table.Allocated(h.bytes) + uint64(len(h.kept()))*eventMemory
 }
 
-func (t *trimmed) memory() (n uint64) {
+func (t *trimmed) memory() uint64 {
 	if t == nil {
 		return 0
 	}
-	for _, x := range []*changeIndex{&t.keys, &t.elections} {
-		if n += 2*uint64(x.bytes) + 128*uint64(len(x.merged)); len(x.sealed) > 0 {
-			n += generationBytes * 3 / 2
-		}
-	}
-	return n
+	return t.keys.Memory() + t.elections.Memory()
 }

@@ -41,12 +41,15 @@ func requireSameSnapshot(t require.TestingT, want, got []byte) {
 func applyUnderView(t require.TestingT, m *Machine, index, term uint64, entry []byte) (command.Outcome, error) {
 	want, view := m.Encode(), m.Freeze()
 	out, err := m.Apply(index, term, entry)
+	if bug, ok := errors.AsType[*PanicError](err); ok { // some callers expect other errors
+		require.FailNow(t, bug.Error(), bug.Stack)
+	}
 	requireSameSnapshot(t, want, encodeView(t, view, func() {}))
 	return out, err
 }
 
 func newChance(t *testing.T, seed uint64) *chance {
-	return &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: map[command.Op]bool{}}
+	return &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: newMachineAt(startVersion(seed)), seqs: map[command.SessionID]uint64{}, done: map[command.Op]bool{}}
 }
 
 // applyUnwatched applies a random entry with no view but those of the test.
@@ -310,4 +313,11 @@ func TestLoadReadsInPiecesWhatRestoreReads(t *testing.T) {
 		_, err = Load(io.MultiReader(bytes.NewReader(state[:at]), iotest.ErrReader(broken)), int64(len(state)))
 		require.ErrorIs(t, err, broken)
 	}
+}
+
+func commonPrefix(a, b string) (n int) {
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
