@@ -80,6 +80,6 @@
 //
 // # Failure
 //
-// A command that makes no sense is answered Invalid. An error of Apply means that
-// the log itself is broken: the replica must stop, and nothing of that entry is kept.
+// A command that makes no sense is answered Invalid. After an error of Apply the replica must stop:
+// either the log is broken, or a bug has caused a panic, which is returned as a [PanicError].
 package machine

@@ -171,8 +171,8 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (_ command.Outcome, er
 		current = raw
 		m.command(a, raw, &out.Answers[i])
 		m.tasks.Settle(&a.Step)
-		if marker := panicMarker.Load(); marker != nil {
-			panicAtMarker(raw, *marker)
+		if Fault != nil {
+			Fault(raw)
 		}
 	}
 	current = nil

@@ -1,12 +1,10 @@
 package machine
 
 import (
-	"bytes"
 	"fmt"
 	"path"
 	"runtime"
 	"strings"
-	"sync/atomic"
 
 	"github.com/clatter-go/clatter/internal/command"
 )
@@ -104,23 +102,12 @@ func (m *Machine) TryQuery(q *command.Query) (_ command.Result, err error) {
 			err = NewPanicError(fmt.Sprint("a query of kind ", q.Kind), p)
 		}
 	}()
-	if marker := panicMarker.Load(); marker != nil {
-		panicAtMarker([]byte(q.Name), *marker)
+	if Fault != nil {
+		Fault([]byte(q.Name))
 	}
 	return m.Query(q), nil
 }
 
-var panicMarker atomic.Pointer[string]
-
-// InjectPanic simulates a bug for tests. Until remove is called, every machine of the process panics
-// after it has carried out a command that contains marker, and in a query whose name contains it.
-func InjectPanic(marker string) (remove func()) {
-	panicMarker.Store(&marker)
-	return func() { panicMarker.Store(nil) }
-}
-
-func panicAtMarker(data []byte, marker string) {
-	if bytes.Contains(data, []byte(marker)) {
-		panic(marker)
-	}
-}
+// Fault is nil except in tests, which simulate a bug with it. It is called with each command that has
+// been carried out, and with the name of each query.
+var Fault func(data []byte)

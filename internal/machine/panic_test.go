@@ -18,8 +18,9 @@ func (r *timedRig) entry(op command.Op, body command.Message) []byte {
 
 func TestAPanicInACommandIsAnErrorThatHaltsTheMachine(t *testing.T) {
 	const secret = "a user's value"
-	defer InjectPanic(secret)()
 	r := newTimedRig(t, version.Newest)
+	Fault = func([]byte) { panic(secret) }
+	defer func() { Fault = nil }()
 	index := r.m.Applied() + 1
 	_, err := r.m.Apply(index, 1, r.entry(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: []byte(secret)}}}))
 
@@ -27,7 +28,7 @@ func TestAPanicInACommandIsAnErrorThatHaltsTheMachine(t *testing.T) {
 	require.ErrorAs(t, err, &bug)
 	require.Equal(t, index, bug.Index)
 	require.Equal(t, "submit", bug.Operation)
-	require.True(t, strings.HasPrefix(bug.Stack, "machine.panicAtMarker panic.go:"), bug.Stack)
+	require.True(t, strings.HasPrefix(bug.Stack, "machine."+t.Name()+".func1 panic_test.go:"), bug.Stack)
 	require.NotContains(t, err.Error()+bug.Stack, secret)
 	require.Equal(t, index-1, r.m.Applied())
 
@@ -58,7 +59,7 @@ type panickingReader struct{}
 
 func (panickingReader) Read([]byte) (int, error) { panic("a user's value") }
 
-func TestAPanicWhileAStateIsConvertedIsAnError(t *testing.T) {
+func TestAPanicWhileASnapshotIsDecodedIsAnError(t *testing.T) {
 	t.Parallel()
 	_, err := Load(panickingReader{}, 100)
 	require.EqualError(t, err, "a bug in clatter made the state machine panic in snapshot decoding: a panic with a value of type string")

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/bugtest"
 	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -23,7 +23,7 @@ import (
 func TestTheDataOutlivesACommandThatPanicsOnEveryReplica(t *testing.T) {
 	testsize.Medium(t)
 	const marker, keys = "makes the machine panic", 100
-	fixBug := machine.InjectPanic(marker)
+	fixBug := bugtest.Inject(marker)
 	defer fixBug()
 	synctest.Test(t, func(t *testing.T) {
 		var log logtest.Buffer

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/bugtest"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -21,7 +22,7 @@ import (
 const panicMarker = "makes the machine panic"
 
 func TestAPartlyAppliedEntryIsNeitherReadNorCopied(t *testing.T) {
-	defer machine.InjectPanic(panicMarker)()
+	defer bugtest.Inject(panicMarker)()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 1)
 		defer c.Stop()
@@ -50,7 +51,7 @@ func TestAPartlyAppliedEntryIsNeitherReadNorCopied(t *testing.T) {
 }
 
 func TestAReadThatPanicsFailsAlone(t *testing.T) {
-	defer machine.InjectPanic(panicMarker)()
+	defer bugtest.Inject(panicMarker)()
 	synctest.Test(t, func(t *testing.T) {
 		var log logtest.Buffer
 		c := enginetest.New(t, 1, func(_ int, cfg *config.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

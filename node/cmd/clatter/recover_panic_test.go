@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/bugtest"
 )
 
 // The agent is another process, so it applies the entry that panics in this one.
@@ -17,7 +17,7 @@ func TestRecoverSaysWhatItLeavesOutAfterAPanic(t *testing.T) {
 	c.ok(t, "kv", "put", "fatal", marker)
 	c.agents[0].kill()
 
-	defer machine.InjectPanic(marker)()
+	defer bugtest.Inject(marker)()
 	var stdout, stderr strings.Builder
 	cmd := recoverCommand(&app{stdout: &stdout, stderr: &stderr})
 	cmd.SetContext(t.Context())

@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/bugtest"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 func TestACommandThatPanicsIsLoggedAndDoesNotStopTheReplicas(t *testing.T) {
 	const marker = "a key that makes the machine panic"
-	defer machine.InjectPanic(marker)()
+	defer bugtest.Inject(marker)()
 	r := newRig(t)
 	alice := r.login("alice")
 	out := r.Apply([][]byte{r.tx("alice", commandCall(alice.next(command.OpTxn, put(marker, 1))))}, trusting)
