@@ -163,7 +163,10 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 //     somebody may wait for a task of its own that has the id of one in the backup.
 //   - All sessions of this cluster end, with a [*session.EndedError], and are opened anew as
 //     after any loss. What they hold is free when their functions have returned, or their
-//     lease is over: nobody is given what another still believes to have.
+//     lease is over: nobody is given what another still believes to have. Lock delays
+//     follow as after an expiry. From cluster version 4 on, their holds guard no further write.
+//   - From cluster version 4 on, a lock that has a lock delay in the backup, running or still to come,
+//     stays taken for its lease and that delay, unless this cluster knows what became of the hold.
 //   - Tokens, revisions and ids go on above all that this cluster or that of the backup ever
 //     gave, by a gap. An IfRev with a revision read before is a conflict, and watches of
 //     before, those of elections too, end with [consensus.ErrCompacted].
@@ -193,12 +196,18 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	backup, err := m.IntoBackup()
+	to := machine.Destination{Version: version.Newest}
+	err = a.node.engine.Client().RequireVersion(ctx, to.Version)
+	if older, ok := errors.AsType[*consensus.VersionError](err); ok {
+		to.Version = older.Have
+		err = a.node.engine.Client().RequireVersion(ctx, m.Version())
+	}
+	if err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	backup, err := m.IntoBackup(to)
 	if err != nil {
 		return fmt.Errorf("restore: %w", &BackupError{err.Error()})
-	}
-	if err := a.node.engine.Client().RequireVersion(ctx, int(backup[0])); err != nil {
-		return fmt.Errorf("restore: %w", err)
 	}
 	if err := a.checkRoom(ctx, m); err != nil {
 		return fmt.Errorf("restore: %w", err)

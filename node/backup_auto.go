@@ -33,6 +33,12 @@ type BackupStatus struct {
 	// more than a third of Config.LeaveTimeout, so that the final backup may not finish.
 	Duration time.Duration `json:"duration_ns,omitempty"`
 	TooSlow  bool          `json:"too_slow,omitempty"`
+
+	// Verified is the last backup that this process has decoded, as a restore would. It decodes the
+	// first one that it writes, and then one an hour. Undecodable is the last one for which that failed,
+	// until a later one succeeds.
+	Verified    string `json:"verified,omitempty"`
+	Undecodable string `json:"undecodable,omitempty"`
 }
 
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
@@ -40,7 +46,7 @@ func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.S
 var backupMetrics = []metric[*BackupStatus]{
 	{"gauge", "clatter_backup_age_seconds", "Age of the newest automatic backup that this voter or standby knows of.", func(s *BackupStatus) float64 { return s.Age.Seconds() }},
 	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
-	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
+	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, decode, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
 }
 
 func (s *BackupStatus) metrics(t *exposition) {

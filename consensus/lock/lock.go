@@ -152,7 +152,7 @@ func WithOwner(label string) Option { return func(r *request) { r.Label = label 
 
 // WithLockDelay keeps the name taken for d after the hold's session has expired, so that what the
 // holder has sent can arrive first. An Unlock before the expiry has no delay, and a later one does not skip it.
-// A session that an operator or a restore ends has not expired yet, so a prompt Unlock then has no delay.
+// The same holds for a session that an operator or a restore ends.
 func WithLockDelay(d time.Duration) Option {
 	return func(r *request) {
 		if r.LockDelay = uint64(d); d < 0 {
@@ -327,7 +327,7 @@ func (m *Mutex) Revoke(ctx context.Context, grace time.Duration, reason string) 
 
 // RevokeUnsafe frees the lock at once, whatever its holder believes: it learns of it up to
 // TTL/5 later, or at its deadline. Until then two act as holders, and only a [Fence]
-// protects what they act on.
+// protects what they act on. From cluster version 4 on, it also ends a lock delay that is running.
 func (m *Mutex) RevokeUnsafe(ctx context.Context, reason string) error {
 	return m.revoke(ctx, command.Revoke{Unsafe: true, Reason: reason})
 }

@@ -62,7 +62,7 @@ func (s *Session) end(cause error) (first bool) {
 		return false
 	}
 	// Set before anybody is told, so that nobody who is told finds it still valid.
-	s.lost = cause
+	s.lost, s.held = cause, len(s.holds) > 0
 	for _, w := range s.warnings {
 		close(w.near) // a warning comes first, however late
 	}
@@ -204,7 +204,7 @@ func (s *Session) leave(ctx context.Context) error {
 // one of them may call it only with a ctx that ends. If ctx ends before the cluster has
 // answered, Close returns an error and continues in the background. The session
 // is no longer renewed then, so it expires if a function does not return. Close may be called again.
-// Closing a session that has expired does not skip its lock delays.
+// Closing a session that has expired, or that an operator or a restore has ended, does not skip its lock delays.
 func (s *Session) Close(ctx context.Context) error {
 	if s.missing() {
 		return fmt.Errorf("close: %w", errMissing)
@@ -250,7 +250,7 @@ func (s *Session) closeInBackground() {
 // alone, and may give that back in the very function that runs under it.
 func (s *Session) Discard(ctx context.Context) error {
 	s.end(consensus.ErrClosed)
-	return s.close(ctx, command.CloseSession{Lost: s.Expired()})
+	return s.close(ctx, command.CloseSession{Lost: s.forfeited()})
 }
 
 // close tells the cluster that a session has ended for its owner.

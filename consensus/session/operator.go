@@ -88,7 +88,8 @@ const maxReason = 256
 // finds an [EndedError] with the reason, 256 bytes at most, as the cause. What the session
 // holds is free when the functions that run under it have returned, and in any case when its
 // lease has run out: an owner that cannot be reached may believe until then, and a function that
-// goes on for longer is not alone any more. Nil means that the session will end, not that it has.
+// goes on for longer is not alone any more. Lock delays follow, as after an expiry. Nil means that
+// the session will end, not that it has.
 //
 // Errors: [ErrNotFound], [consensus.ErrInvalid], [consensus.ErrNoQuorum],
 // [consensus.ErrUnknown].

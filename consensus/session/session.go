@@ -52,6 +52,7 @@ type Session struct {
 	renewing bool          // a renewal is on its way, and not overdue
 	warnings []*warning
 	lost     error // why it has ended; final
+	held     bool  // it had holds when it ended
 	left     bool  // to the next process, so that nothing of it is given back
 
 	books   books
@@ -184,6 +185,15 @@ func (s *Session) Expired() bool {
 	defer s.mu.Unlock()
 	_, byOperator := errors.AsType[*EndedError](s.lost)
 	return s.overdue() || errors.Is(s.lost, consensus.ErrSessionExpired) && !byOperator
+}
+
+// forfeited reports whether what the session has counts as lost and not as given back, so that its lock
+// delays apply. If an operator or a restore ends a session without holds, its tasks are handed back.
+func (s *Session) forfeited() bool {
+	s.mu.Lock()
+	ended := s.held && errors.Is(s.lost, consensus.ErrSessionExpired)
+	s.mu.Unlock()
+	return ended || s.Expired()
 }
 
 // overdue reports whether the owner's lease has run out. s.mu is held.

@@ -34,6 +34,10 @@ type Replica interface {
 	// Fetch is Copy for the replica of the named node, on behalf of a user: permissions apply.
 	Fetch(ctx context.Context, node string, to func(index uint64, rev command.Rev, size int64) (io.Writer, error)) error
 
+	// SeedVersion returns the cluster version of the new cluster that this node leads. Seed raises it to
+	// that of the backup if necessary.
+	SeedVersion(ctx context.Context) int
+
 	// Seed restores a backup, as machine.Backup encodes it, as the first state of the cluster that this
 	// node leads. It fails if the cluster has a state already.
 	Seed(ctx context.Context, backup []byte) error

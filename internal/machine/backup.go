@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
@@ -46,15 +44,16 @@ func Backup(state []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}
-	return m.IntoBackup()
+	return m.IntoBackup(Destination{})
 }
 
-// IntoBackup is [Backup] of a decoded state. It changes m, which must not be used any more. The result
-// is encoded so that replicas of the third release can read it too.
-func (m *Machine) IntoBackup() ([]byte, error) {
+// IntoBackup is [Backup] of a decoded state, except that names stay taken as the destination says. It
+// changes m, which must not be used any more. Replicas of the third release can read the result too.
+func (m *Machine) IntoBackup(to Destination) ([]byte, error) {
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
 	m.tasks.DropDeclarations(&a.Step) // the backup keeps the settings in force
 	m.sessions.due(a)
+	delays := m.delaysFor(to)
 	for _, id := range table.SortedKeys(m.sessions.byID) {
 		m.sessions.end(a, m.sessions.byID[id], false)
 		// Nobody is there to hear them, and those of all sessions would only take memory.
@@ -62,30 +61,15 @@ func (m *Machine) IntoBackup() ([]byte, error) {
 	}
 	m.tasks.Settle(&a.Step)
 	m.locks.due(&apply{m: m, Step: table.Step{Shared: a.Shared, Clock: 1<<64 - 1, Out: a.Out}}) // lock delays are all that is left
+	for _, n := range delays {
+		m.locks.postpone(m.locks.inUse(n.lock.space, n.lock.name), table.Later(m.clock, n.delay))
+	}
 	m.limits.IntoBackup(&a.Step)
 	m.history.restart(m.LastRev)
 	if err := m.Check(); err != nil {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}
 	return m.encode(codec.ThirdReleaseWriter), nil
-}
-
-// HolderLeases returns, for each session that holds a lock, a permit or a leadership, how long that
-// stays taken after the session's last renewal, including lock delays. The result is sorted.
-func (m *Machine) HolderLeases() (leases []time.Duration) {
-	for _, id := range table.SortedKeys(m.sessions.byID) {
-		s, longest := m.sessions.byID[id], uint64(0)
-		for r := s.bySeq.First; r != nil; r = r.siblings.Next {
-			if r.token != 0 {
-				longest = max(longest, s.LeaseEnd(r.detail().lockDelay))
-			}
-		}
-		if longest > 0 {
-			leases = append(leases, time.Duration(min(longest, math.MaxInt64)))
-		}
-	}
-	slices.Sort(leases)
-	return leases
 }
 
 // Regroup and RestoreSelf prepare the snapshot with which a cluster continues after it has lost its majority.
@@ -123,7 +107,7 @@ func (m *Machine) RestoreSelf(after uint64) error {
 	old.Incarnation = max(old.Incarnation, after)
 	m.arrival.drop()
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
-	if m.inherit(a, &session{}, old).Code != command.OK {
+	if m.inherit(a, &session{}, old, m.clock).Code != command.OK {
 		return errors.New("machine: no incarnation is left")
 	}
 	m.tasks.Settle(&a.Step)

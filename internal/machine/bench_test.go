@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/testsize"
 )
@@ -220,7 +221,7 @@ func BenchmarkBackup(b *testing.B) {
 			t := arrival{size: uint64(len(backup)), sum: mixBytes(0, backup)}
 			t.add(backup)
 			var old *Machine
-			if old, err = t.open(1, l.m.ClusterVersion); err == nil {
+			if old, err = t.open(&codec.ClockShift{Now: 1}, l.m.ClusterVersion); err == nil {
 				old.keys.byName.Renumber(l.m.anew)
 			}
 		},

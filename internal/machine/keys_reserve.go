@@ -32,7 +32,7 @@ func (t *keys) reserve(a *apply, c *command.Reserve) command.Result {
 	switch {
 	case c.Key == "" || len(c.Key) > command.MaxKey:
 		return table.Invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", command.MaxKey, len(c.Key)))
-	case !locks.holds(&c.Guard):
+	case !locks.holds(a, &c.Guard):
 		return command.Result{Code: command.StaleToken}
 	case t.find(c.Key).Found:
 		return command.Result{Code: command.Conflict, Rev: t.revision(c.Key)}

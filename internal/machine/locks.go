@@ -262,9 +262,12 @@ func (s *session) request(space command.Space, name string, seq uint64) *request
 // holds reports whether a hold is current: the check of guards. It is made in the same
 // apply as the write that they guard, so that no clock matters: between check and write
 // there is nothing in which the hold could be lost.
-func (l *locks) holds(g *command.Guard) bool {
+//
+// From cluster version 4 on, the hold of a session from before a restore is no guard, although its name is
+// still taken: its holder has computed the write from a state that is gone.
+func (l *locks) holds(a *apply, g *command.Guard) bool {
 	s := l.sessions.open(g.Hold.Session)
-	if s == nil {
+	if s == nil || a.ClusterVersion >= version.Fourth && uint64(s.ID) < a.WithIncarnation(0) {
 		return false
 	}
 	r := s.request(g.Space, g.Name, g.Hold.Seq)

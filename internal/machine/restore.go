@@ -20,6 +20,7 @@ const backupTooLarge = "bytes of memory, and the backup needs more"
 //
 //	from the backup     keys, counters, tasks, results of OnceKeys, bounds
 //	the larger of both  last tokens of names, tokens at fences, what was taken of limiters
+//	                    lock delays, from cluster version 4 on; see backup_delays.go
 //	as it was           seats, index, cluster clock and version, settings of queues
 //	gone                history, and all sessions but the one that brings the backup
 //
@@ -76,7 +77,8 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	// Let go before it is looked at: whatever is wrong with it, nothing of it stays in the state.
 	whole := *t
 	t.drop()
-	old, err := whole.open(a.Clock, a.m.ClusterVersion)
+	moved := &codec.ClockShift{Now: a.Clock, KeepReal: a.m.ClusterVersion >= version.Second}
+	old, err := whole.open(moved, a.m.ClusterVersion)
 	if err != nil { // whose words may differ from replica to replica; who sends it has looked before
 		return table.Invalid("restore: it is no backup")
 	}
@@ -84,14 +86,14 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	if old.MemoryToRestore() > t.limit.Memory && a.m.ClusterVersion >= version.Second {
 		return table.Full(command.BoundMemory, backupTooLarge, t.limit.Memory)
 	}
-	return a.m.inherit(a, s, old)
+	return a.m.inherit(a, s, old, moved.Then)
 }
 
 func (t *arrival) drop() { *t = arrival{limit: t.limit} }
 
 // open reads a backup that is complete, and finds whatever is wrong with it. A backup of a
 // version above the cluster's is refused, because some replica may be unable to read it.
-func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
+func (t *arrival) open(moved *codec.ClockShift, cluster uint8) (*Machine, error) {
 	sum := mix(0, t.have)
 	var parts []io.Reader
 	for _, b := range t.blocks {
@@ -109,7 +111,7 @@ func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 	if cluster == version.Third { // the third release refuses some backups, and its log must replay
 		reader = codec.ThirdReleaseReader
 	}
-	old, err := decodedFrom(reader(io.MultiReader(parts...), t.have), &codec.ClockShift{Now: clock, KeepReal: cluster >= version.Second})
+	old, err := decodedFrom(reader(io.MultiReader(parts...), t.have), moved)
 	if err == nil && len(old.sessions.byID)+len(old.sessions.remains.turns) > 0 {
 		err = errors.New("the backup has sessions")
 	}
@@ -135,12 +137,12 @@ func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
 
 // inherit puts the keys, counters, tasks, results of OnceKeys and bounds of a backup in the
 // place of the present ones, and keeps the larger of what both know of names, fences and
-// queues. Seats, clock and index stay as they are.
+// queues. Seats, clock and index stay as they are. then is the cluster time of the backup.
 //
 // The sessions are marked as ending, but for the one that brings the backup. So what they
 // hold stays taken until their owners have stopped to believe in it, and those
-// begin anew on the state that there is now. Watchers find their history gone.
-func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
+// begin anew on the state that there is now. Their holds guard no further write; see locks.holds. Watchers find their history gone.
+func (m *Machine) inherit(a *apply, by *session, old *Machine, then uint64) command.Result {
 	next := m.nextIncarnation(old, a.Wall)
 	if next == 0 {
 		return table.Full(command.NoBound, "incarnations", maxIncarnation)
@@ -152,6 +154,9 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 		m.IDs = max(m.IDs, m.Floor)
 	}
 	m.inheritRealTime(a, old)
+	if m.ClusterVersion >= version.Fourth {
+		m.locks.inheritDelays(a, &old.locks, then)
+	}
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
 	m.limits.Recall(&a.Step, old.limits, uint64(max(table.SubWall(a.Wall, old.wall), 0)))
@@ -181,23 +186,26 @@ func (m *Machine) anew(r command.Rev) command.Rev {
 	return command.Rev(m.WithIncarnation(uint64(r) & (1<<command.CounterBits - 1)))
 }
 
-// recall takes over the names that only the backup knows, with their last tokens (L2). All of them
-// are idle, because a backup has no sessions that could hold them.
+// recall takes over the idle names that only the backup knows, with their last tokens (L2).
 func (l *locks) recall(old *locks) {
 	for i := range old.names {
 		mine, theirs := &l.names[i], &old.names[i]
 		mine.floor = max(mine.floor, theirs.floor)
 		for k := theirs.idle.First; k != nil; k = k.use.idle.Next {
-			if mine.get(k.name) != nil {
-				continue
+			if mine.get(k.name) == nil {
+				l.rest(l.adopt(k))
 			}
-			one := l.named(k.space, k.name)
-			one.last, one.permits = k.last, k.permits
-			l.used(one).first = k.use.first
-			one.use.former = k.use.former
-			l.rest(one)
 		}
 	}
+}
+
+// adopt makes the record of a name from that of a backup. The caller must rest it or use it.
+func (l *locks) adopt(k *lock) *lock {
+	one := l.named(k.space, k.name)
+	one.last, one.permits = k.last, k.permits
+	l.used(one).first = k.use.first
+	one.use.former = k.use.former
+	return one
 }
 
 // recall keeps the larger token of each resource.

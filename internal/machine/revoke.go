@@ -84,6 +84,16 @@ func (l *locks) postpone(k *lock, until uint64) {
 	}
 }
 
+// endDelay ends the running lock delay of a name, and hands the name over.
+func (l *locks) endDelay(a *apply, k *lock) {
+	l.timers.Remove(k.use.delay.place)
+	l.changing(k)
+	k.use.delay = nil
+	l.delays--
+	k.grant(a, nil)
+	l.rest(k)
+}
+
 func (l *locks) next() (uint64, bool) {
 	if l.tooManyIdle() {
 		return 0, true
@@ -101,12 +111,7 @@ func (l *locks) due(a *apply) {
 	for len(l.timers) > 0 && l.timers[0].at <= a.Clock && a.Spend(table.WorkLockTimers) {
 		switch x := l.timers[0]; {
 		case x.hold == nil: // a lock delay is over
-			l.timers.Remove(0)
-			l.changing(x.lock)
-			x.lock.use.delay = nil
-			l.delays--
-			x.lock.grant(a, nil)
-			l.rest(x.lock)
+			l.endDelay(a, x.lock)
 		case x.hold.session.Ended:
 			l.drop(a, x.hold)
 		case x.hold.awaitsHandover() && !x.hold.more.ending && x.hold.unaskedUntil() > a.Clock: // a timer of the process before
@@ -173,7 +178,8 @@ func (s *session) noted() (all []command.Note) {
 }
 
 // revoke asks for a name back, or takes it. It is refused as a whole where it would give
-// one session more notes than a renewal can carry.
+// one session more notes than a renewal can carry. From cluster version 4 on, Unsafe also ends the
+// lock delay of a name without holders.
 func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 	if len(c.Reason) > command.MaxLabel {
 		return table.Invalid("revoke: reason is longer than 1 KiB")
@@ -189,6 +195,10 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 		}
 	}
 	if len(holds) == 0 {
+		if c.Unsafe && c.Token == 0 && a.ClusterVersion >= version.Fourth && k != nil && k.delay() != nil {
+			l.endDelay(a, k)
+			return command.Result{Token: k.last}
+		}
 		return command.Result{Code: command.NotFound}
 	}
 	more := map[command.SessionID]int{} // notes: of a lock with many readers a session has some

@@ -39,6 +39,15 @@
 //   - The command line cannot run or cancel several tasks at once, or change tasks by --key, --group
 //     or --expired.
 //
+// # Below version 4
+//
+//   - A guarded write that was in flight during a restore may be applied after it.
+//   - A backup brings no lock delays. A new cluster that restores its store waits as a whole for leases
+//     and delays of up to 70 s, and frees other locks early.
+//   - RevokeUnsafe does not end a lock delay that is already running.
+//   - At version 3, a restore that a node of the third release sends may be refused if the backup has
+//     a schedule. Send it from a newer node.
+//
 // # Nodes of build level 1
 //
 //   - They answer and relay the failure detector's pings, but rely on memberlist alone, and list a failed

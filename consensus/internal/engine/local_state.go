@@ -42,6 +42,13 @@ func (s localState) Fetch(ctx context.Context, node string, to func(uint64, comm
 	return client.CopyStale(ctx, s.e.client, node, func() error { return s.Copy(ctx, to) }, to)
 }
 
+func (s localState) SeedVersion(ctx context.Context) int {
+	if v := s.e.replica(); v != nil {
+		return v.SeedVersion(ctx)
+	}
+	return 0
+}
+
 func (s localState) Seed(ctx context.Context, backup []byte) error {
 	if v := s.e.replica(); v != nil {
 		return v.Seed(ctx, backup)

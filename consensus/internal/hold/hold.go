@@ -383,8 +383,11 @@ func (h *Hold) Release(ctx context.Context) error {
 }
 
 // owesDelay reports whether the hold must end with its session, because a release would skip its lock
-// delay. After an outage the cluster still has a session that has expired for its owner (protocol 24).
-func (h *Hold) owesDelay() bool { return h.delayed && h.Err() != ErrReleased && h.sess.Expired() }
+// delay. The cluster may still have a session that has expired for its owner (protocol 24), or that an
+// operator or a restore has ended.
+func (h *Hold) owesDelay() bool {
+	return h.delayed && h.Err() != ErrReleased && (h.sess.Expired() || errors.Is(h.sess.Err(), consensus.ErrSessionExpired))
+}
 
 // detach ends the notices for a hold whose grant serves no further hold.
 func (h *Hold) detach() {

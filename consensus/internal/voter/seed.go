@@ -36,6 +36,14 @@ func (v *Voter) accepts(p *protocol.Proposal) bool {
 	return !v.Unseeded() || p.Op.LeaderOnly()
 }
 
+// SeedVersion returns the cluster version with which the new cluster starts, once its leader has chosen it.
+func (v *Voter) SeedVersion(ctx context.Context) int {
+	if o := v.office(); o != nil {
+		mailbox.Await(ctx, mailbox.Forever, o.versionSettled, o.over)
+	}
+	return v.versions.Cluster()
+}
+
 // Seed restores a backup as the first state of the cluster, and raises the cluster version if the
 // backup needs that.
 func (v *Voter) Seed(ctx context.Context, backup []byte) error {
@@ -43,8 +51,7 @@ func (v *Voter) Seed(ctx context.Context, backup []byte) error {
 	if o == nil || !v.Unseeded() {
 		return errSeedInterrupted
 	}
-	mailbox.Await(ctx, mailbox.Forever, o.versionSettled, o.over)
-	if need, have := int(backup[0]), v.versions.Cluster(); need > have {
+	if need, have := int(backup[0]), v.SeedVersion(ctx); need > have {
 		blockers, err := v.raiseVersion(ctx, o, need)
 		if err != nil {
 			return err

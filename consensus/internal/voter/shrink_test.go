@@ -118,7 +118,7 @@ func TestStorageShrinksWithTheState(t *testing.T) {
 	})
 	runShrinking(t, "a small restore", func(c *shrinking) {
 		c.fill(0)
-		backup, err := machine.New().IntoBackup()
+		backup, err := machine.New().IntoBackup(machine.Destination{})
 		require.NoError(c.T, err)
 		for piece := range machine.Pieces(backup) {
 			c.do(command.OpRestore, piece)

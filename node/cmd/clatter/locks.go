@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
@@ -252,14 +254,15 @@ or when their lease has ended.`,
 			switch {
 			case err != nil:
 				return err
-			case l.Holding == 0:
+			case l.Holding == 0 && (!unsafe || l.Delay == 0):
 				return withExit(exitNotFound, fmt.Errorf("nobody holds %s", what))
 			case unsafe && l.Kind == kindSemaphore:
 				return usageErrorf("--unsafe is for locks, and %s is not one", what)
 			case unsafe:
 				risk = " at once, although the holder may go on working"
 			}
-			if err := a.confirm(ctx, "Revoke %s from %s%s", what, l.holders(), risk); err != nil {
+			from := cmp.Or(l.holders(), "its last holder")
+			if err := a.confirm(ctx, "Revoke %s from %s%s", what, from, risk); err != nil {
 				return err
 			}
 			if !a.yes { // the answer took time
@@ -273,6 +276,11 @@ or when their lease has ended.`,
 			}
 			ctx, cancel := a.bounded(ctx)
 			defer cancel()
+			if l.Holding == 0 { // only a lock delay is left
+				if err := n.Consensus().RequireVersion(ctx, version.Fourth); err != nil {
+					return err
+				}
+			}
 			switch {
 			case l.Kind == kindSemaphore:
 				err = n.Semaphore(name, l.Permits).Revoke(ctx, grace, reason)
@@ -284,14 +292,14 @@ or when their lease has ended.`,
 			if err != nil {
 				return err
 			}
-			return a.printLine(l, "Revoked %s from %s.", what, l.holders())
+			return a.printLine(l, "Revoked %s from %s.", what, from)
 		}),
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&semaphore, "semaphore", false, "the semaphore, if a lock has the same name")
 	flags.DurationVar(&grace, "grace", 0, "request the release, and end the holders' contexts only after this time")
 	flags.StringVar(&reason, "reason", operatorReason, "`text` that the holders are told")
-	flags.BoolVar(&unsafe, "unsafe", false, "free the lock at once; only a fence then keeps the old holder out")
+	flags.BoolVar(&unsafe, "unsafe", false, "free the lock at once, also from a lock delay; only a fence then keeps the old holder out")
 	cmd.MarkFlagsMutuallyExclusive("unsafe", "grace")
 	return cmd
 }

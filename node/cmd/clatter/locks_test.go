@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -47,6 +48,26 @@ func TestLocksShowsHoldersWaitersAndTheGraph(t *testing.T) {
 	eventually(t, "the permits are revoked", func() bool { return permits.Context().Err() != nil })
 	require.ErrorIs(t, context.Cause(permits.Context()), lock.ErrRevoked)
 	require.True(t, h.Valid())
+}
+
+func TestAnUnsafeRevocationEndsALockDelay(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	m := c.node(t).Mutex(t.Name())
+	s, err := c.node(t).Session(t.Context(), time.Minute)
+	require.NoError(t, err)
+	_, err = m.Lock(t.Context(), lock.WithSession(s), lock.WithLockDelay(time.Hour))
+	require.NoError(t, err)
+	c.ok(t, "sessions", "close", s.ID().String(), "--yes")
+	eventually(t, "the delay runs", func() bool {
+		info, err := m.Info(t.Context())
+		return err == nil && info.Delay > 0
+	})
+	c.fails(t, exitNotFound, "locks", "revoke", t.Name(), "--yes")
+	require.Contains(t, c.ok(t, "locks", "revoke", t.Name(), "--yes", "--unsafe"), "its last holder")
+	h, err := m.TryLock(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, h.Unlock(t.Context()))
 }
 
 func TestSessionsAreListedAndClosed(t *testing.T) {

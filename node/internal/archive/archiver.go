@@ -73,6 +73,10 @@ type state struct {
 
 	inherited string        // the predecessor's backup, which stands in until this cluster has written one
 	saveTime  time.Duration // of the last backup, on whichever node
+
+	verified    file      // the last backup that this process has decoded
+	verifiedAt  time.Time // when it did
+	undecodable file      // the last one that it failed to decode, unless a later one succeeded
 }
 
 // Start starts an Archiver.
@@ -163,7 +167,7 @@ func (a *Archiver) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if a.report(now, err); err != nil {
+		if a.report(now, err); err != nil && !errors.Is(err, errUndecodable) { // an early retry would fail too
 			backoff = min(max(2*backoff, poll), maxBackoff, a.cfg.Interval)
 			due = time.Now().Add(backoff/2 + rand.N(backoff/2))
 			continue
@@ -186,17 +190,25 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 	case d == watching:
 		return a.followClaim(ctx, c)
 	case d == rescuing:
-		return a.rescue(ctx)
+		b, err := a.rescue(ctx)
+		if err != nil {
+			return err
+		}
+		return a.verify(ctx, b)
 	}
-	if err := a.save(ctx, time.Now()); err != nil {
-		// A full store needs room first. Its newest backup may be unverified, so a second one stays.
-		if keep := a.cfg.Keep; ctx.Err() == nil && errors.As(err, new(writeError)) {
+	b, err := a.save(ctx, time.Now())
+	if err != nil {
+		// A full store needs room first. Its newest backup may be incomplete, so a second one stays.
+		if keep := a.cfg.Keep; ctx.Err() == nil && errors.As(err, new(writeError)) && a.known().undecodable.name == "" {
 			keep.Last = max(keep.Last, 2)
 			a.prune(ctx, c, keep)
 		}
 		return err
 	}
 	if err := a.renewClaim(ctx, false); err != nil {
+		return err
+	}
+	if err := a.verify(ctx, b); err != nil { // the older backups may be the only readable ones
 		return err
 	}
 	a.prune(ctx, c, a.cfg.Keep)
@@ -242,6 +254,9 @@ type Status struct {
 
 	Duration time.Duration
 	TooSlow  bool
+
+	Verified    string
+	Undecodable string
 }
 
 // Status returns nil on a node that does not use a store.
@@ -257,6 +272,12 @@ func (a *Archiver) Status() *Status {
 	}
 	if s.newest.name != "" {
 		status.Newest, status.Age = a.folder.path(s.newest.name), max(time.Since(s.newest.taken), 0)
+	}
+	if s.verified.name != "" {
+		status.Verified = a.folder.path(s.verified.name)
+	}
+	if s.undecodable.name != "" {
+		status.Undecodable = a.folder.path(s.undecodable.name)
 	}
 	if s.err != nil {
 		status.Err = display.Text(s.err.Error())

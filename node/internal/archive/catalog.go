@@ -23,7 +23,7 @@ func (o owner) claimName() string { return o.String() + ".claim" }
 const timeLayout = "20060102T150405Z"
 
 // backupName sorts by generation and log index, so that no clock decides which backup is the newest.
-// Several nodes may save the same state at once, and each verifies its own bytes, so their names differ.
+// Several nodes may save the same state at once, and each reads back its own bytes, so their names differ.
 func (o owner) backupName(index uint64, taken time.Time, node string) string {
 	return fmt.Sprintf("%v-%016d-%s-%08x.backup", o, index, taken.UTC().Format(timeLayout), crc32.ChecksumIEEE([]byte(node)))
 }

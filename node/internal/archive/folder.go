@@ -94,13 +94,13 @@ func (f *folder) delete(ctx context.Context, name string) error {
 	return f.call(ctx, "delete "+f.path(name), 0, func(ctx context.Context) error { return f.store.Delete(ctx, f.path(name)) })
 }
 
-// writeError is a failure of putVerified before the object was stored.
+// writeError is a failure of putAndCompare before the object was stored.
 type writeError struct{ error }
 
 func (e writeError) Unwrap() error { return e.error }
 
-// putVerified writes an object and reads it back. It deletes one that differs.
-func (f *folder) putVerified(ctx context.Context, name string, data *blocks) error {
+// putAndCompare writes an object and reads it back. It deletes one that differs.
+func (f *folder) putAndCompare(ctx context.Context, name string, data *blocks) error {
 	if err := f.put(ctx, name, data.reader(), data.size); err != nil {
 		return writeError{err}
 	}
@@ -113,7 +113,7 @@ func (f *folder) putVerified(ctx context.Context, name string, data *blocks) err
 		written.Write(part)
 	}
 	if !bytes.Equal(stored.Sum(nil), written.Sum(nil)) {
-		return errors.Join(fmt.Errorf("verify %s: the backup store returned other bytes than were written", f.path(name)), f.delete(ctx, name))
+		return errors.Join(fmt.Errorf("read back %s: the backup store returned other bytes than were written", f.path(name)), f.delete(ctx, name))
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 		if machine.IncarnationAt(now) == 0 {
 			a.cfg.Logger.Warn("TokensFromClock has no effect, because the clock is not set: tokens and IDs may repeat", "clock", time.Now())
 		}
-		return a.restore(ctx, machine.Empty(version.Third, now))
+		return a.restore(ctx, machine.Empty(version.Third, now), machine.Destination{})
 	}
 	a.update(func(s *state) { s.owner = owner{} })
 	if a.known().err == nil {
@@ -39,7 +39,11 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
-	if time.Since(cmp.Or(previous.Time, from.taken)) < claimExpiry && !a.awaitHolders(ctx, m.HolderLeases(), stopped) {
+	if age := time.Since(cmp.Or(previous.Time, from.taken)); age >= claimExpiry {
+		stopped = time.Now().Add(claimExpiry - age - maxHolderWait) // the rest of its age may be clock skew
+	}
+	to := machine.Destination{Version: max(a.cfg.Replica.SeedVersion(ctx), m.Version()), HoldersMayRun: true}
+	if !a.awaitHolders(ctx, m, to, stopped) {
 		return ctx.Err()
 	}
 	a.update(func(s *state) { s.saveTime, s.inherited = previous.SaveTime, from.name })
@@ -50,7 +54,8 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 		return err
 	}
 	rev := m.Rev()
-	if err := a.restore(ctx, m); err != nil {
+	to.Elapsed = time.Since(stopped)
+	if err := a.restore(ctx, m, to); err != nil {
 		return err
 	}
 	a.logRestore(from, rev, previous)
@@ -60,13 +65,16 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 // maxHolderWait is the longest lease that delays a whole cluster. It covers a TTL of one minute.
 const maxHolderWait = 70 * time.Second
 
-// awaitHolders waits until the sorted leases have run out, and reports whether ctx is still alive. A
-// restore frees all locks, but their holders may have outlived the voters.
-func (a *Archiver) awaitHolders(ctx context.Context, leases []time.Duration, stopped time.Time) bool {
+// awaitHolders waits until the leases in m have run out, up to maxHolderWait, and reports whether ctx is
+// still alive. The holders may have outlived the voters, and may have taken further locks after the backup.
+// Lock delays and longer leases keep only their own names taken. A cluster that is too old for that waits
+// for the short lock delays too, and frees the other names early.
+func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to machine.Destination, stopped time.Time) bool {
+	leases := m.HolderLeases(!to.KeepsDelays())
 	short, _ := slices.BinarySearch(leases, maxHolderWait+1)
-	if short < len(leases) && a.known().err == nil {
-		a.cfg.Logger.Warn("backups: locks with long leases are freed early; only fencing protects against holders that still run",
-			"sessions", len(leases)-short, "longest_lease", slices.Max(leases))
+	if !to.KeepsDelays() && short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
+		a.cfg.Logger.Warn("backups: below cluster version 4, locks with long leases or lock delays are freed early; only fencing protects against holders that still run",
+			"longest_lease", slices.Max(leases))
 	}
 	if short == 0 {
 		return true
@@ -79,8 +87,8 @@ func (a *Archiver) awaitHolders(ctx context.Context, leases []time.Duration, sto
 	return sleep(ctx, wait, nil)
 }
 
-func (a *Archiver) restore(ctx context.Context, m *machine.Machine) error {
-	encoded, err := m.IntoBackup()
+func (a *Archiver) restore(ctx context.Context, m *machine.Machine, to machine.Destination) error {
+	encoded, err := m.IntoBackup(to)
 	if err != nil {
 		return err
 	}

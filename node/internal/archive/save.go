@@ -66,16 +66,16 @@ func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *blocks, i
 }
 
 // save stores the replica's state, which was current at the time taken.
-func (a *Archiver) save(ctx context.Context, taken time.Time) error {
+func (a *Archiver) save(ctx context.Context, taken time.Time) (saved, error) {
 	began := time.Now()
 	data, index, err := a.encode(ctx, taken)
 	if err != nil {
-		return err
+		return saved{}, err
 	}
 	o := a.known().owner
 	f := file{owner: o, name: o.backupName(index, taken, a.cfg.Node), index: index, taken: taken}
-	if err := a.folder.putVerified(ctx, f.name, data); err != nil {
-		return err
+	if err := a.folder.putAndCompare(ctx, f.name, data); err != nil {
+		return saved{}, err
 	}
 	took := time.Since(began)
 	if a.tooSlow(took) && !a.tooSlow(a.known().saveTime) {
@@ -84,21 +84,21 @@ func (a *Archiver) save(ctx context.Context, taken time.Time) error {
 	}
 	a.update(func(s *state) { s.newest, s.saveTime = f, took })
 	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", data.size, "took", took)
-	return nil
+	return saved{f, data}, nil
 }
 
 // rescue saves the state of a replica that has no quorum, unless the store has it already. Applied
 // entries are committed, so this is a true state of the cluster even if the others are still running.
-func (a *Archiver) rescue(ctx context.Context) error {
+func (a *Archiver) rescue(ctx context.Context) (saved, error) {
 	p := a.cfg.Replica.Position()
 	if p.Index <= a.known().newest.index {
-		return nil
+		return saved{}, nil
 	}
-	if err := a.save(ctx, cmp.Or(p.Current, time.Now())); err != nil {
-		return err
+	b, err := a.save(ctx, cmp.Or(p.Current, time.Now()))
+	if err == nil {
+		a.cfg.Logger.Info("backups: this node has no quorum, and has saved its own state", "backup", a.folder.path(b.name))
 	}
-	a.cfg.Logger.Info("backups: this node has no quorum, and has saved its own state", "backup", a.folder.path(a.known().newest.name))
-	return nil
+	return b, err
 }
 
 // prune deletes what this cluster's newest backup has made unnecessary. c may be from before that backup.
@@ -148,32 +148,37 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	beating, stop := context.WithCancel(ctx)
 	var beats sync.WaitGroup
 	beats.Go(func() { a.beat(beating, func() bool { return complete }) }) // keeps a successor waiting
-	err := a.saveFinal(ctx, p.Cluster, complete)
+	b, err := a.saveFinal(ctx, p.Cluster, complete)
 	for began := time.Now(); err != nil && !errors.Is(err, errConflict) && (limited || time.Since(began) < finalPatience) && sleep(ctx, poll/4, nil); {
-		if again := a.saveFinal(ctx, p.Cluster, complete); again == nil || ctx.Err() == nil {
-			err = again
+		if next, again := a.saveFinal(ctx, p.Cluster, complete); again == nil || ctx.Err() == nil {
+			b, err = next, again
 		}
 	}
 	stop()
 	beats.Wait()
+	if err == nil && complete {
+		_ = a.renewClaim(ctx, true) // without it, the successor only waits longer
+	}
+	if err == nil {
+		err = a.verify(ctx, b)
+	}
 	if err != nil {
 		a.cfg.Logger.Error("backups: the final backup failed", "newest_backup", a.known().newest.name, "err", display.Error(err))
 		return err
 	}
 	if complete {
-		_ = a.renewClaim(ctx, true) // without it, the successor only waits longer
 		a.cfg.Logger.Info("backups: the cluster stops with this node, and its final backup is saved", "backup", a.folder.path(a.known().newest.name))
 	}
 	return nil
 }
 
-func (a *Archiver) saveFinal(ctx context.Context, cluster uint64, complete bool) error {
+func (a *Archiver) saveFinal(ctx context.Context, cluster uint64, complete bool) (saved, error) {
 	_, err := a.survey(ctx, cluster, true)
 	switch {
 	case errors.Is(err, errConflict):
-		return a.saveAside(ctx, cluster, err)
+		return saved{}, a.saveAside(ctx, cluster, err)
 	case err != nil:
-		return err
+		return saved{}, err
 	case complete:
 		return a.save(ctx, time.Now())
 	}
@@ -188,7 +193,7 @@ func (a *Archiver) saveAside(ctx context.Context, cluster uint64, conflict error
 		return err
 	}
 	name := fmt.Sprintf("conflict-%016x-%d-%s.backup", cluster, index, a.cfg.Node)
-	if err := a.folder.putVerified(ctx, name, data); err != nil {
+	if err := a.folder.putAndCompare(ctx, name, data); err != nil {
 		return err
 	}
 	return fmt.Errorf("the state was saved as %s, which is not restored automatically: %w", a.folder.path(name), conflict)

@@ -48,7 +48,10 @@ func (e *examination) checkBackups() {
 		return
 	}
 	for _, v := range views {
-		if v.Backups.Err != "" {
+		if v.Backups.Undecodable != "" {
+			e.report(Error, "backup_undecodable", "Keep the nodes running and keep all backups. This is a bug in clatter: report it with that node's log.",
+				"%s cannot decode the backup %s, which it has written, so a new cluster could not restore it.", v.name, display.Quote(v.Backups.Undecodable))
+		} else if v.Backups.Err != "" {
 			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.", "%s cannot use the backup store: %s.", v.name, hidden(v.Backups.Err))
 		}
 	}

@@ -77,6 +77,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
 		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
 		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },
+		"error backup_undecodable: b cannot decode":       func(e *examination) { withBackups(e, 4, 0).Undecodable = "shop/1.backup" },
 		"warning backup_failed: b cannot use":             func(e *examination) { withBackups(e, 4, 0).Err = "denied" },
 		"error backup_old: No backup has been saved":      func(e *examination) { withBackups(e, 4, time.Hour) },
 		"warning backup_settings: c, d are voting or":     func(e *examination) { withBackups(e, 2, 0); e.Members[3].Role = RoleStandby },

@@ -1,0 +1,104 @@
+package machine
+
+import (
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// A backup has no sessions, so its locks are free. Their holders may still be running, though, and what
+// they have sent to other systems may still be on its way. From cluster version 4 on, a backup can keep
+// such a name taken by a lock delay, for as long as the expiry of its holder's session would have.
+
+// Destination describes the cluster that a backup is made for. The zero value frees all names.
+type Destination struct {
+	Version int // its cluster version
+
+	// HoldersMayRun keeps every held name taken. Otherwise only those with a lock delay are.
+	HoldersMayRun bool
+
+	// Elapsed is how long ago, at least, the cluster of the backup renewed its last session.
+	Elapsed time.Duration
+}
+
+// KeepsDelays reports whether the destination can take over lock delays.
+func (d Destination) KeepsDelays() bool { return d.Version >= version.Fourth }
+
+// takenName is a hold, or a lock delay that is running. Times are in ns.
+type takenName struct {
+	lock  *lock
+	lease uint64 // of the holder's session; 0 without a holder
+	delay uint64 // after the lease
+}
+
+// taken yields all holds and running lock delays.
+func (m *Machine) taken() iter.Seq[takenName] {
+	return func(yield func(takenName) bool) {
+		for i := range m.locks.names {
+			for k := range m.locks.names[i].from("") {
+				if x := k.delay(); x != nil && x.at > m.clock && !yield(takenName{k, 0, x.at - m.clock}) {
+					return
+				}
+				for h := k.holder; h != nil; h = h.next {
+					givenBack := h.session.Ended && !h.session.Crashed // and not cleaned up yet
+					if !givenBack && !yield(takenName{k, h.session.LeaseEnd(0), h.detail().lockDelay}) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// HolderLeases returns the distinct times, in rising order, for which locks, permits and leaderships stay
+// taken after the last renewal. A lease always counts by itself. With delays, so does each lease plus
+// its lock delay, and the rest of each running delay.
+func (m *Machine) HolderLeases(delays bool) (leases []time.Duration) {
+	add := func(ns uint64) {
+		if ns > 0 {
+			leases = append(leases, time.Duration(min(ns, math.MaxInt64)))
+		}
+	}
+	for n := range m.taken() {
+		if add(n.lease); delays && n.delay > 0 {
+			add(table.Later(n.lease, n.delay))
+		}
+	}
+	slices.Sort(leases)
+	return slices.Compact(leases)
+}
+
+// delaysFor returns the names that stay taken at the destination, each with the time that is left as its delay.
+func (m *Machine) delaysFor(to Destination) (kept []takenName) {
+	if !to.KeepsDelays() {
+		return nil
+	}
+	elapsed := uint64(max(to.Elapsed, 0))
+	for n := range m.taken() {
+		if total := table.Later(n.lease, n.delay); total > elapsed && (n.delay > 0 || to.HoldersMayRun) {
+			kept = append(kept, takenName{lock: n.lock, delay: total - elapsed})
+		}
+	}
+	return kept
+}
+
+// inheritDelays takes over the lock delays of a backup whose cluster clock stood at then. It leaves
+// a name alone if this cluster has issued the backup's last token or a later one, because it then
+// knows better what became of that hold.
+func (l *locks) inheritDelays(a *apply, old *locks, then uint64) {
+	for _, x := range old.timers {
+		k := x.lock
+		mine := l.lookup(k.space, k.name)
+		if x.at <= then || mine != nil && (mine.last >= k.last || mine.holder != nil) {
+			continue
+		}
+		if mine == nil {
+			l.adopt(k)
+		}
+		l.postpone(l.inUse(k.space, k.name), table.Later(a.Clock, x.at-then))
+	}
+}

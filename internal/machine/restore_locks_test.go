@@ -1,0 +1,137 @@
+package machine
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// newBulkAt returns a machine of a cluster version, whose clock has run for a while.
+func newBulkAt(t *testing.T, clusterVersion int, clock time.Duration) *bulk {
+	c := &bulk{tb: t, m: New(), clock: uint64(clock)}
+	c.do(0, command.OpVersion, &command.SetVersion{To: uint64(clusterVersion)})
+	c.other = c.openFor("other", 1000*time.Hour)
+	return c
+}
+
+func (c *bulk) openFor(node string, ttl time.Duration) command.SessionID {
+	return command.SessionID(c.do(0, command.OpOpenSession, &command.OpenSession{Node: node, TTL: uint64(ttl)}).N)
+}
+
+func (c *bulk) lockWithDelay(s command.SessionID, name string, delay time.Duration) command.Guard {
+	r := c.do(s, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name, LockDelay: uint64(delay)})
+	return command.Guard{Space: command.SpaceLock, Name: name, Hold: command.HoldRef{Session: s, Seq: c.seq}, Token: r.Token}
+}
+
+func (c *bulk) backupFor(to Destination) []byte {
+	m, err := decoded(c.m.Encode(), nil)
+	require.NoError(c.tb, err)
+	backup, err := m.IntoBackup(to)
+	require.NoError(c.tb, err)
+	return backup
+}
+
+// bringBackup returns the answer to the last piece.
+func (c *bulk) bringBackup(backup []byte) (r command.Result) {
+	for piece := range Pieces(backup) {
+		r = c.try(c.other, command.OpRestore, piece)
+	}
+	require.NoError(c.tb, c.m.Restore(c.m.Encode()))
+	return r
+}
+
+func (c *bulk) delaysLeft() map[string]time.Duration {
+	left := map[string]time.Duration{}
+	for _, x := range c.m.locks.timers {
+		left[x.lock.name] = time.Duration(x.at - c.clock)
+	}
+	return left
+}
+
+func TestAHoldFromBeforeARestoreGuardsNoWriteAfterIt(t *testing.T) {
+	for v, want := range map[int]command.Code{version.Third: command.OK, version.Fourth: command.StaleToken} {
+		c := newBulkAt(t, v, time.Second)
+		holder := c.openFor("holder", time.Minute)
+		before := c.lockWithDelay(holder, "before", 0)
+		require.Equal(t, command.OK, c.bringBackup(c.backupFor(Destination{Version: v})).Code)
+
+		later := c.openFor("later", time.Minute)
+		write := func(by command.SessionID, g command.Guard) command.Code {
+			return c.try(by, command.OpTxn, &command.Txn{Guards: []command.Guard{g}, Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k"}}}).Code
+		}
+		require.Equal(t, want, write(holder, before), "version %d", v)
+		require.Equal(t, want, write(later, before), "version %d: sent under a new session", v)
+		require.Equal(t, command.OK, write(later, c.lockWithDelay(later, "after", 0)))
+		require.Equal(t, command.OK, c.try(holder, command.OpRelease, &command.Release{Space: before.Space, Name: before.Name, Target: before.Hold.Seq, Token: before.Token}).Code)
+	}
+}
+
+// withDelays returns a cluster with a plain hold, a hold with a delay, and a delay that is running.
+func withDelays(t *testing.T, clusterVersion int) *bulk {
+	c := newBulkAt(t, clusterVersion, time.Hour)
+	holder, lost := c.openFor("holder", 10*time.Second), c.openFor("lost", 10*time.Second)
+	c.lockWithDelay(holder, "plain", 0)
+	c.lockWithDelay(holder, "held", time.Minute)
+	c.lockWithDelay(lost, "running", 35*time.Second)
+	c.do(lost, command.OpCloseSession, &command.CloseSession{Lost: true})
+	c.clock += 5 * second
+	c.do(0, command.OpTick, &command.Suspend{})
+	return c
+}
+
+func TestANewClusterKeepsTheLockDelaysOfItsBackup(t *testing.T) {
+	const s = time.Second
+	for _, test := range []struct {
+		to   Destination
+		want map[string]time.Duration
+	}{
+		{Destination{Version: version.Third, HoldersMayRun: true}, map[string]time.Duration{}},
+		{Destination{Version: version.Fourth}, map[string]time.Duration{"held": 71 * s, "running": 30 * s}},
+		{Destination{Version: version.Fourth, HoldersMayRun: true}, map[string]time.Duration{"plain": 11 * s, "held": 71 * s, "running": 30 * s}},
+		{Destination{Version: version.Fourth, HoldersMayRun: true, Elapsed: 30 * s}, map[string]time.Duration{"held": 41 * s}},
+	} {
+		for from := version.First; from <= test.to.Version; from++ {
+			t.Run(fmt.Sprintf("%+v from version %d", test.to, from), func(t *testing.T) {
+				c := newBulkAt(t, test.to.Version, time.Second)
+				require.Equal(t, command.OK, c.bringBackup(withDelays(t, from).backupFor(test.to)).Code)
+				require.Equal(t, test.want, c.delaysLeft())
+				require.Equal(t, 3, c.m.locks.of(command.SpaceLock).len(), "every name keeps its last token")
+			})
+		}
+	}
+}
+
+func TestABackupDelaysNoLockWhoseHoldTheClusterHasSeenEnd(t *testing.T) {
+	c := withDelays(t, version.Fourth)
+	backup := c.backupFor(Destination{Version: version.Fourth})
+	for range 2 { // the session expires, and then its delay ends
+		c.expireOwner()
+		c.apply()
+	}
+	require.Equal(t, command.OK, c.bringBackup(backup).Code)
+	require.Empty(t, c.delaysLeft())
+}
+
+func TestALockDelayDoesNotHideTheLeaseOfItsSession(t *testing.T) {
+	m := withDelays(t, version.Third).m
+	require.Equal(t, []time.Duration{11 * time.Second}, m.HolderLeases(false))
+	require.Equal(t, []time.Duration{11 * time.Second, 30 * time.Second, 71 * time.Second}, m.HolderLeases(true))
+}
+
+func TestOnlyAnUnsafeRevocationEndsARunningLockDelay(t *testing.T) {
+	for v, want := range map[int]command.Code{version.Third: command.NotFound, version.Fourth: command.OK} {
+		c := withDelays(t, v)
+		waiter := c.lockWithDelay(c.other, "running", 0)
+		revoke := command.Revoke{Space: command.SpaceLock, Name: "running"}
+		require.Equal(t, command.NotFound, c.try(c.other, command.OpRevoke, &revoke).Code)
+		revoke.Unsafe = true
+		require.Equal(t, want, c.try(c.other, command.OpRevoke, &revoke).Code)
+		require.Equal(t, want == command.OK, c.m.sessions.open(c.other).asked(waiter.Hold.Seq).held())
+		require.NoError(t, c.m.Check())
+	}
+}

@@ -1,0 +1,64 @@
+package archive_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/node"
+)
+
+// outliveTheVoter starts a cluster whose worker takes some locks, and then lets its only voter leave.
+func (f *fleet) outliveTheVoter(locks map[string][]lock.Option) map[string]*lock.Hold {
+	voter, cfg := f.single(), f.cfg
+	cfg.NonVoter = true
+	worker, holds := f.join(voter, cfg), map[string]*lock.Hold{}
+	for name, opts := range locks {
+		h, err := worker.Mutex(name).Lock(f.Context(), opts...)
+		require.NoError(f, err)
+		holds[name] = h
+	}
+	f.leave(voter)
+	return holds
+}
+
+func TestALockDelayOrALongLeaseKeepsOnlyItsOwnNameTakenInTheNextCluster(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		holds := f.outliveTheVoter(map[string][]lock.Option{
+			"plain": nil, "delayed": {lock.WithLockDelay(time.Minute)}, "long": {lock.WithTTL(2 * time.Minute)},
+		})
+		began, n := time.Now(), f.single()
+		for _, want := range []struct {
+			name  string
+			after time.Duration
+		}{{"plain", 11 * time.Second}, {"delayed", 71 * time.Second}, {"long", 132 * time.Second}} {
+			_, err := n.Mutex(want.name).Lock(f.within(3 * time.Minute))
+			require.NoError(f, err)
+			require.False(f, holds[want.name].Valid(), "two nodes hold %s", want.name)
+			require.WithinRange(f, time.Now(), began.Add(want.after), began.Add(want.after+3*time.Second), want.name)
+		}
+	})
+}
+
+func TestAClusterBelowVersionFourWaitsForTheLeaseOfAHolderWithALongDelay(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.cfg.FinalizeAfter = node.FinalizeManually
+		holds := f.outliveTheVoter(map[string][]lock.Option{"plain": nil, "delayed": {lock.WithLockDelay(time.Minute)}})
+		_, err := f.single().Mutex("plain").Lock(f.within(time.Minute))
+		require.NoError(f, err)
+		require.False(f, holds["plain"].Valid(), "two nodes hold the lock")
+		require.Contains(f, f.log.String(), "freed early")
+	})
+}
+
+func TestALeaseThatEndedLongAgoDelaysNothing(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(2 * time.Minute)}})
+		f.crash(f.started...)
+		time.Sleep(15 * time.Minute)
+		_, err := f.single().Mutex("long").TryLock(f.Context())
+		require.NoError(f, err)
+	})
+}

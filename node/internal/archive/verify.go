@@ -1,0 +1,65 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// verifyEvery is the time between two backups that a process decodes. Decoding takes as much memory as
+// the state, so the others are only read back and compared.
+const verifyEvery = time.Hour
+
+var errUndecodable = errors.New("this build cannot decode a backup that it has just written")
+
+// saved is a backup that is in the store, with the bytes that the store has returned for it. The zero value is none.
+type saved struct {
+	file
+	data *blocks
+}
+
+// verify decodes a backup as a restore would, unless this process has decoded one within verifyEvery.
+//
+// A backup that fails is kept, because its bytes may be whole and readable by a corrected build. It
+// replaces the previous one that failed, so that the store does not fill up while nothing is pruned.
+func (a *Archiver) verify(ctx context.Context, b saved) error {
+	before := a.known()
+	if b.data == nil || before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
+		return nil
+	}
+	plain, err := Decrypt(contextReader{ctx, b.data.reader()}, a.cfg.Keys)
+	if err == nil {
+		_, err = a.cfg.Load(plain)
+	}
+	switch {
+	case err == nil:
+		a.update(func(s *state) { s.verified, s.verifiedAt, s.undecodable = b.file, time.Now(), file{} })
+		return nil
+	case ctx.Err() != nil: // the backup is saved, and merely not verified
+		return nil
+	}
+	a.update(func(s *state) { s.undecodable = b.file })
+	if last := before.undecodable.name; last != "" && last != b.name {
+		if err := a.folder.delete(ctx, last); err != nil {
+			a.cfg.Logger.Warn("backups: an expired file was not deleted", "err", display.Error(err))
+		}
+	}
+	return fmt.Errorf("%w (%s): %w; keep the nodes running and keep all backups, and report this bug in clatter", errUndecodable, a.folder.path(b.name), err)
+}
+
+// contextReader fails once its context has ended.
+type contextReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (c contextReader) Read(b []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.r.Read(b)
+}

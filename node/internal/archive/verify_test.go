@@ -1,0 +1,112 @@
+package archive_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/archive"
+)
+
+// soleVoter is a replica that leads a cluster of one.
+type soleVoter struct{ localstate.Replica }
+
+func (soleVoter) Position() localstate.Position { return localstate.Position{Cluster: 1, Leads: true} }
+func (soleVoter) Changed() <-chan struct{}      { return nil }
+func (soleVoter) OnLoss(localstate.Consult)     {}
+func (soleVoter) Seal() (sealed, complete bool) { return true, true }
+
+// faultyBuild stands for a build that can lose the ability to decode what it writes.
+type faultyBuild struct {
+	broken           atomic.Bool
+	written, decoded atomic.Uint64
+}
+
+func (b *faultyBuild) start(f *fleet) *archive.Archiver {
+	return archive.Start(archive.Config{
+		Store: f.store, Interval: time.Minute, Keep: backup.Retention{Last: 3}, Cluster: "shop", Node: "n0",
+		Secrets: func() [][]byte { return [][]byte{[]byte("secret")} }, Replica: soleVoter{}, Logger: slog.New(slog.NewTextHandler(f.log, nil)),
+		Write: func(_ context.Context, w io.Writer, _ time.Time) (uint64, error) {
+			_, err := io.WriteString(w, "state")
+			return b.written.Add(1), err
+		},
+		Load: func(io.Reader) (*machine.Machine, error) {
+			if b.decoded.Add(1); b.broken.Load() {
+				return nil, errors.New("malformed message")
+			}
+			return machine.New(), nil
+		},
+	})
+}
+
+func TestTheFirstBackupAndOneAnHourAreDecoded(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		var build faultyBuild
+		a := build.start(f)
+		defer a.Close()
+		time.Sleep(time.Second)
+		first := a.Status().Newest
+		require.NotEmpty(f, first)
+		time.Sleep(59 * time.Minute)
+		require.Equal(f, first, a.Status().Verified, "the later backups were only read back")
+		time.Sleep(time.Minute)
+		require.Equal(f, a.Status().Newest, a.Status().Verified)
+		require.EqualValues(f, 2, build.decoded.Load())
+	})
+}
+
+func TestABackupThatCannotBeDecodedIsReportedAndDisplacesNoOlderOne(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		var build faultyBuild
+		a := build.start(f)
+		defer a.Close()
+		time.Sleep(59*time.Minute + time.Second)
+		before := f.store.backups()
+		build.broken.Store(true)
+		time.Sleep(10 * time.Minute)
+
+		status := a.Status()
+		require.Equal(f, append([]string{status.Undecodable}, before...), f.store.backups())
+		require.Equal(f, status.Newest, status.Undecodable)
+		require.EqualValues(f, 10, status.Failures)
+		require.Contains(f, f.log.String(), "cannot decode a backup that it has just written")
+
+		build.broken.Store(false)
+		time.Sleep(time.Minute)
+		status = a.Status()
+		require.Empty(f, status.Err+status.Undecodable)
+		require.Equal(f, status.Newest, status.Verified)
+		require.Len(f, f.store.backups(), 3)
+	})
+}
+
+func TestLeaveReportsAFinalBackupThatCannotBeDecodedAndKeepsIt(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		var build faultyBuild
+		build.broken.Store(true)
+		a := build.start(f)
+		time.Sleep(time.Second)
+		periodic := f.store.backups()
+		require.ErrorContains(f, a.Leave(f.within(time.Minute), true), "malformed message")
+		require.Len(f, f.store.backups(), 1)
+		require.NotEqual(f, periodic, f.store.backups())
+	})
+}
+
+func TestANodeDecodesItsEncryptedBackups(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.cfg.Backups.Key = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+		n := f.single()
+		time.Sleep(interval)
+		require.Contains(f, f.store.backups(), f.status(n).Verified)
+	})
+}
