@@ -30,8 +30,9 @@ func forEachWorkload(t *testing.T, test func(t *testing.T, w *variedWorkload)) {
 	}
 }
 
+// upgrade moves a history that began at an older version on, in half of the cases to the newest.
 func (w *variedWorkload) upgrade() {
-	w.m.migrate(uint8(version.Second+w.IntN(version.Newest-version.First)), w.m.clock, w.m.wall)
+	w.m.migrate(uint8(drawOne(w.chance, version.Newest, version.Second+w.IntN(version.Newest-version.First))), w.m.clock, w.m.wall)
 	w.m.limit.Slice = drawOne[uint64](w.chance, 1, 1, 2, 5, 64, 250)
 }
 

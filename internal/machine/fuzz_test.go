@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,6 +25,9 @@ import (
 func FuzzApply(f *testing.F) {
 	testsize.Medium(f)
 	for _, seed := range recordedLogs(f) {
+		f.Add(seed)
+	}
+	for _, seed := range drawnLogs() {
 		f.Add(seed)
 	}
 	f.Add(chunks([][]byte{{0, 1, 1, 1, 1, 1, 0}, []byte("\x00garbage")}))
@@ -72,15 +76,15 @@ func fuzzedEntry(m *Machine, chunk []byte, term *uint64) (entry []byte, raw bool
 	return command.AppendEntry(nil, command.Stamp{Clock: clock, Wall: int64(clock)}, [][]byte{c.Rest()}), false
 }
 
-// recordedLogs are the entries of the scripts.
+// recordedLogs are the entries of the scripts, most of them played at the newest cluster version.
 func recordedLogs(f testing.TB) (logs [][]byte) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	require.NoError(f, err)
-	for _, path := range paths {
+	for i, path := range paths {
 		text, err := os.ReadFile(path)
 		require.NoError(f, err)
 		s := newScript(f)
-		s.play(string(text))
+		s.play(fmt.Sprintf("version %d\n%s", startVersion(uint64(i)), text))
 		var all [][]byte
 		clock := uint64(0)
 		for _, entry := range s.log {
@@ -91,6 +95,20 @@ func recordedLogs(f testing.TB) (logs [][]byte) {
 			clock = stamp.Clock
 			c.Uint64(&passed)
 			all = append(all, append(c.Written(), cmds[0]...))
+		}
+		logs = append(logs, chunks(all))
+	}
+	return logs
+}
+
+// drawnLogs are the beginnings of random histories, which use the fields that no script does.
+func drawnLogs() (logs [][]byte) {
+	for seed := range uint64(12) {
+		g := newSwarm(seed)
+		g.play(uint64(startVersion(seed)))
+		var all [][]byte
+		for _, entry := range g.log[:min(40, len(g.log))] {
+			all = append(all, append([]byte{0}, entry...))
 		}
 		logs = append(logs, chunks(all))
 	}

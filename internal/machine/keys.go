@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/codec"
@@ -122,7 +123,7 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 		return table.Invalid(why)
 	}
 	for i := range c.Guards {
-		if !a.m.locks.holds(&c.Guards[i]) {
+		if !a.m.locks.holds(a, &c.Guards[i]) {
 			return command.Result{Code: command.StaleToken}
 		}
 	}
@@ -140,7 +141,11 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 		return r
 	}
 	for i := range c.Submits {
-		if r := a.m.tasks.CheckSubmit(&c.Submits[i]); r.Code != command.OK {
+		// Each submit is checked against the present state, which another to the same queue would change.
+		if a.ClusterVersion >= version.Fourth && slices.ContainsFunc(c.Submits[:i], func(s command.Submit) bool { return s.Queue == c.Submits[i].Queue }) {
+			return table.Invalid("a transaction names each queue only once")
+		}
+		if r := a.m.tasks.CheckSubmit(&a.Step, &c.Submits[i]); r.Code != command.OK {
 			return command.Result{Code: command.Refused, N: uint64(i), Body: a.Encode(&r, 64)}
 		}
 	}

@@ -28,7 +28,7 @@ import (
 func TestAnyHistoryOfKeysIsThatOfAMap(t *testing.T) {
 	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
-		w := &shadow{m: New(), rev: 1, keys: map[string]shadowKey{}, seqs: map[command.SessionID]uint64{}, appended: map[string]int{}}
+		w := &shadow{m: drawMachine(t), rev: 1, keys: map[string]shadowKey{}, seqs: map[command.SessionID]uint64{}, appended: map[string]int{}}
 		w.open(t)
 		w.open(t)
 		t.Repeat(map[string]func(*rapid.T){

@@ -62,7 +62,7 @@ type witness struct {
 
 func newWitness(t *rapid.T) *witness {
 	w := &witness{
-		m: New(), term: 1, seqs: map[command.SessionID]uint64{}, answered: map[command.HoldRef]command.Result{}, closed: map[command.SessionID]bool{},
+		m: drawMachine(t), term: 1, seqs: map[command.SessionID]uint64{}, answered: map[command.HoldRef]command.Result{}, closed: map[command.SessionID]bool{},
 		holder: map[string]command.HoldRef{}, asked: map[command.HoldRef]string{}, last: map[string]command.Token{},
 	}
 	for range 3 {

@@ -46,7 +46,7 @@ func (c *chance) crowd(body any) {
 	}
 }
 
-// Random task commands at version 2 keep the invariants, and a snapshot loses no turn, declined
+// Random task commands from version 2 on keep the invariants, and a snapshot loses no turn, declined
 // reader or declaration.
 func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 	testsize.Medium(t)
@@ -54,7 +54,7 @@ func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 	var rounds, capped, declined int
 	for seed := range uint64(4) {
 		c := &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: map[command.Op]bool{}}
-		c.m.migrate(version.Second, 0, 0)
+		c.m.migrate(max(startVersion(seed), version.Second), 0, 0)
 		for step := range 200 {
 			twin := New()
 			require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)

@@ -24,7 +24,7 @@ import (
 func TestAnyHistoryOfTasksKeepsTheLaw(t *testing.T) {
 	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
-		w := &clerk{m: New(), known: map[command.TaskID]*clerkTask{}, want: map[command.SessionID]uint64{}, seqs: map[command.SessionID]uint64{}}
+		w := &clerk{m: drawMachine(t), known: map[command.TaskID]*clerkTask{}, want: map[command.SessionID]uint64{}, seqs: map[command.SessionID]uint64{}}
 		for _, begin := range []func(*rapid.T){w.open, w.open, w.submit, w.submit, w.wish, w.wish} {
 			begin(t)
 		}

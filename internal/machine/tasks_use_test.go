@@ -17,7 +17,7 @@ import (
 func TestAnyUseOfAQueueKeepsItsInvariants(t *testing.T) {
 	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
-		u := &user{m: New()}
+		u := &user{m: drawMachine(t)}
 		u.open(t)
 		u.submit(t)
 		t.Repeat(map[string]func(*rapid.T){
@@ -63,7 +63,11 @@ func (u *user) apply(t *rapid.T, c command.Cmd) command.Result {
 
 func (u *user) send(t *rapid.T, op command.Op, body command.Message) command.Result {
 	u.seq++
-	return u.apply(t, command.Cmd{Session: rapid.SampledFrom(u.sessions).Draw(t, "session"), Seq: u.seq, Floor: u.seq, Op: op, Body: command.Encode(body)})
+	c := command.Cmd{Session: rapid.SampledFrom(u.sessions).Draw(t, "session"), Seq: u.seq, Floor: u.seq, Op: op, Body: command.Encode(body)}
+	if op.Timed() {
+		c.Waited = rapid.SampledFrom([]uint64{0, 0, 5, 30}).Draw(t, "waited")
+	}
+	return u.apply(t, c)
 }
 
 func (u *user) open(t *rapid.T) {
@@ -76,9 +80,9 @@ func (u *user) open(t *rapid.T) {
 	u.sessions = append(u.sessions, command.SessionID(r.N))
 }
 
-// task draws the id of a task, mostly one that is there.
+// task draws the ID of a task, mostly one that is there, and sometimes any that was ever minted.
 func (u *user) task(t *rapid.T) command.TaskID {
-	ids := []command.TaskID{1}
+	ids := []command.TaskID{command.TaskID(rapid.Uint64Range(1, u.m.IDs).Draw(t, "stale"))}
 	for _, x := range listTasks(t, u.m) {
 		ids = append(ids, x.ID)
 	}
@@ -94,9 +98,12 @@ func (u *user) specs(t *rapid.T) (all []command.TaskSpec) {
 			Needs: rapid.SampledFrom([][]string{nil, nil, {"x"}, {"x", "y"}}).Draw(t, "needs"), Soft: rapid.Bool().Draw(t, "soft"),
 		}
 		for range rapid.IntRange(0, 2).Draw(t, "after") {
-			if id := u.task(t); u.m.QueueOf(id) != "" {
+			if id := u.task(t); u.m.QueueOf(id) != "" || rapid.IntRange(0, 3).Draw(t, "forgotten") == 3 {
 				s.After = append(s.After, id)
 			}
+		}
+		if s.Unique != "" && rapid.Bool().Draw(t, "debounce") {
+			s.Replace, s.Window, s.After = true, 0, nil
 		}
 		all = append(all, s)
 	}

@@ -24,8 +24,8 @@ func TestASnapshotForgetsNothing(t *testing.T) {
 	testsize.Large(t)
 	done := map[command.Op]bool{}
 	for seed := range uint64(30) {
-		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: done}
-		twin := New()
+		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: newMachineAt(startVersion(seed)), seqs: map[command.SessionID]uint64{}, done: done}
+		twin := newMachineAt(startVersion(seed))
 		for step := range 300 {
 			entry := c.entry()
 			out, err := twin.Apply(twin.applied+1, 1, entry)
@@ -54,6 +54,7 @@ type chance struct {
 	nonce  uint64
 	backup []byte
 	done   map[command.Op]bool
+	seen   []command.TaskID // that were drawn before, and may be forgotten by now
 }
 
 func (c *chance) entry() []byte {
@@ -98,7 +99,7 @@ var (
 func (c *chance) command() *command.Cmd {
 	ops := append(sortedOps(), often...)
 	op := ops[c.IntN(len(ops))]
-	cmd := &command.Cmd{Session: c.session(), Op: op}
+	cmd := &command.Cmd{Session: c.session(), Op: op, Waited: c.waited(op)}
 	if slices.Contains(seldom, op) && c.IntN(4) > 0 {
 		return &command.Cmd{Op: command.OpTick}
 	}
@@ -147,6 +148,14 @@ func (c *chance) duration() uint64 {
 	return []uint64{0, 1, second / 2, second, 3 * second, 7 * second}[c.IntN(6)]
 }
 
+// waited draws how long a command took to reach the log. That can make its tasks late on arrival.
+func (c *chance) waited(op command.Op) uint64 {
+	if op.Timed() && c.IntN(4) == 0 {
+		return c.duration()
+	}
+	return 0
+}
+
 // request draws one that is there.
 func (c *chance) request() *request {
 	s := c.m.sessions.open(c.session())
@@ -157,13 +166,23 @@ func (c *chance) request() *request {
 	return s.requests[seqs[c.IntN(len(seqs))]]
 }
 
-// task draws the id of one that is there, or 0.
+// task draws the ID of a task that is there, sometimes that of a forgotten one, or 0.
 func (c *chance) task() command.TaskID {
+	if c.IntN(10) == 0 {
+		if i := slices.IndexFunc(c.seen, func(id command.TaskID) bool { return c.m.QueueOf(id) == "" }); i >= 0 {
+			return c.seen[i]
+		}
+		return 1 // of a session
+	}
 	all := listTasks(c.t, c.m)
 	if len(all) == 0 {
 		return 0
 	}
-	return all[c.IntN(len(all))].ID
+	id := all[c.IntN(len(all))].ID
+	if !slices.Contains(c.seen, id) {
+		c.seen = append(c.seen, id)
+	}
+	return id
 }
 
 // fit makes a command fit what there is, mostly: drawn by chance alone, hardly any would be carried out.
@@ -189,6 +208,9 @@ func (c *chance) fit(cmd *command.Cmd, body any) {
 		}
 	case *command.Txn:
 		b.Checks, b.Guards = nil, nil
+		if len(b.Submits) > 1 && b.Submits[0].Queue == b.Submits[1].Queue && c.IntN(5) > 0 { // clients name a queue once
+			b.Submits = []command.Submit{{Queue: b.Submits[0].Queue, Tasks: slices.Concat(b.Submits[0].Tasks, b.Submits[1].Tasks)}}
+		}
 		if c.IntN(3) == 0 {
 			b.Checks = []command.Check{{Key: "a", Rev: c.m.keys.revision("a")}}
 		}

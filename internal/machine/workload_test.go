@@ -80,6 +80,7 @@ func (w *variedWorkload) nextEntry() []byte {
 
 func (w *variedWorkload) nextCommand() *command.Cmd {
 	cmd := &command.Cmd{Session: w.session(), Op: drawOne(w.chance, w.ops...)}
+	cmd.Waited = w.waited(cmd.Op)
 	if slices.Contains(seldom, cmd.Op) && w.IntN(4) > 0 {
 		return &command.Cmd{Op: command.OpTick}
 	}

@@ -190,10 +190,10 @@ func (t *Table) touch(q *queue) {
 	}
 }
 
-// Settle assigns what can be assigned and tells each session once. It is called
-// when a command is through, so that no task goes to a session that the same
-// command ends.
+// Settle ends the tasks that were dead on arrival, assigns what can be assigned and tells each
+// session once. It follows a whole command, so that no task goes to a session that the command ends.
 func (t *Table) Settle(a *table.Step) {
+	t.endRejected(a)
 	t.followAll(a)
 	for i := 0; i < len(t.dirty); i++ { // it grows if assign finds a task past its deadline
 		q := t.dirty[i]

@@ -22,7 +22,7 @@ func (t *Table) controlCron(a *table.Step, c *command.ControlCron) command.Resul
 		}
 	case command.CronRun:
 		// Another node submits the task, so this is the only way to tell the caller of a full queue.
-		if r := t.CheckSubmit(&command.Submit{Queue: c.Queue, Tasks: make([]command.TaskSpec, 1)}); r.Code != command.OK {
+		if r := t.CheckSubmit(a, &command.Submit{Queue: c.Queue, Tasks: make([]command.TaskSpec, 1)}); r.Code != command.OK {
 			return r
 		}
 		if e.Requested = a.Wall; e.Requested == e.Served {
@@ -44,7 +44,7 @@ func (t *Table) submitManual(a *table.Step, e *cron, c *command.Cron) command.Re
 	}
 	t.FreeExpiredKeys(a, c.Queue, c.Tasks)
 	submit := &command.Submit{Queue: c.Queue, Tasks: c.Tasks}
-	if r := t.CheckSubmit(submit); r.Code != command.OK {
+	if r := t.CheckSubmit(a, submit); r.Code != command.OK {
 		return r
 	}
 	done := t.Enqueue(a, submit)

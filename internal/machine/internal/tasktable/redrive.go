@@ -94,10 +94,7 @@ func (t *Table) staysDead(x *task, skipped map[command.TaskID]bool) bool {
 
 // orphaned reports whether a dead task is to run after one that is dead, cancelled or forgotten.
 func (t *Table) orphaned(x *task) bool {
-	return x.held() && slices.ContainsFunc(x.more.ties.after, func(id command.TaskID) bool {
-		y := t.byID.at(id)
-		return y == nil || y.place >= command.StateStopping && !succeeded(y.place)
-	})
+	return x.held() && slices.ContainsFunc(x.more.ties.after, t.failed)
 }
 
 // redriveAll redrives those of the dead tasks that a submit would accept and let run, and counts the

@@ -39,8 +39,8 @@ func (t *Table) crowded(name string) bool {
 	return t.queues[name] == nil && uint64(len(t.queues)) >= t.limit.Queues
 }
 
-// lacks refuses the submit that would break a bound, before it makes its queue.
-func (t *Table) lacks(c *command.Submit) command.Result {
+// lacks refuses the submit that would break a bound, before it makes its queue. freed is from freedKeys.
+func (t *Table) lacks(c *command.Submit, freed map[int]bool) command.Result {
 	if t.crowded(c.Queue) {
 		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
@@ -48,7 +48,7 @@ func (t *Table) lacks(c *command.Submit) command.Result {
 	if q == nil {
 		q = &queue{settings: withDefaults(command.QueueSettings{})}
 	}
-	n, bytes, keys := t.adds(q, c)
+	n, bytes, keys := t.adds(q, c, freed)
 	if n == 0 {
 		return t.lacksBytes(q, 0, bytes) // all are replacements or duplicates: whoever asks for them again is told their ids even now
 	}
@@ -97,10 +97,10 @@ func (q *queue) newDemands(c *command.Submit) int {
 }
 
 // adds counts the tasks that a submit would make, their bytes and their unique keys.
-func (t *Table) adds(q *queue, c *command.Submit) (n, bytes, keys uint64) {
+func (t *Table) adds(q *queue, c *command.Submit, freed map[int]bool) (n, bytes, keys uint64) {
 	var seen map[string]bool
 	for i := range c.Tasks {
-		if key := c.Tasks[i].Unique; key != "" {
+		if key := c.Tasks[i].Unique; key != "" && !freed[i] {
 			switch s, old := &c.Tasks[i], t.replaced(q, &c.Tasks[i]); {
 			case old != nil:
 				bytes += old.growth(s.Payload, s.Carry)

@@ -50,21 +50,23 @@ func (t *Table) enforce(a *table.Step, q *queue, s command.QueueSettings) {
 // submit takes all tasks of the command or none of them.
 func (t *Table) submit(a *table.Step, _ *table.Session, c *command.Submit) command.Result {
 	t.FreeExpiredKeys(a, c.Queue, c.Tasks)
-	if r := t.CheckSubmit(c); r.Code != command.OK {
+	if r := t.CheckSubmit(a, c); r.Code != command.OK {
 		return r
 	}
 	t.scratch.submitted = t.Enqueue(a, c)
+	t.endRejected(a) // the next part of a batch must find them ended
 	return command.Result{Body: a.Encode(&t.scratch.submitted, 2+6*len(c.Tasks))}
 }
 
-// CheckSubmit looks at whatever can speak against a submit, before anything is changed.
-func (t *Table) CheckSubmit(c *command.Submit) command.Result {
+// CheckSubmit returns the refusal of a submit, or OK. It changes nothing.
+func (t *Table) CheckSubmit(a *table.Step, c *command.Submit) command.Result {
 	if why := c.Problem(); why != "" {
 		return table.Invalid(why)
 	}
 	q := t.queues[c.Queue]
+	freed := t.freedKeys(a, q, c.Tasks)
 	for i := range c.Tasks {
-		if q != nil && q.uniques[c.Tasks[i].Unique] != nil {
+		if q != nil && q.uniques[c.Tasks[i].Unique] != nil && !freed[i] {
 			continue // a duplicate waits for nothing
 		}
 		if c.Tasks[i].Group != 0 {
@@ -78,10 +80,11 @@ func (t *Table) CheckSubmit(c *command.Submit) command.Result {
 			}
 		}
 	}
-	return t.lacks(c)
+	return t.lacks(c, freed)
 }
 
-// Enqueue submits tasks that nothing speaks against.
+// Enqueue submits tasks that CheckSubmit has accepted. From cluster version 4 on it ends no task:
+// Settle ends those that are dead on arrival.
 func (t *Table) Enqueue(a *table.Step, c *command.Submit) command.SubmitAnswer {
 	q := t.queue(c.Queue)
 	answer := command.SubmitAnswer{IDs: make([]command.TaskID, len(c.Tasks))}
@@ -102,8 +105,8 @@ func (t *Table) Enqueue(a *table.Step, c *command.Submit) command.SubmitAnswer {
 	return answer
 }
 
-// add makes a task. One that is to run after a task that has failed is dead at once. It is put
-// in a place first all the same, because it ends as any other: counted, announced and kept.
+// add makes a task. One that is dead on arrival is admitted first, so that it is counted, announced
+// and kept like any other that ends.
 func (t *Table) add(a *table.Step, q *queue, spec *command.TaskSpec) *task {
 	x := &task{id: command.TaskID(a.NewID()), queue: q, payload: table.Clone(spec.Payload), submitted: a.Wall, priority: spec.Priority, rank: fresh}
 	t.byID.add(x)
@@ -130,10 +133,8 @@ func (t *Table) add(a *table.Step, q *queue, spec *command.TaskSpec) *task {
 	t.setGrouping(a, x, &spec.Grouping)
 	broken := t.follow(x, spec.After)
 	t.admit(a, x, spec.OrderKey)
-	if broken != nil {
-		t.orphan(a, x, broken.id, broken.place)
-	} else if lateOnArrival(a, spec) {
-		t.expire(a, x)
+	if broken != (failure{}) || lateOnArrival(a, spec) {
+		t.reject(a, x, broken)
 	}
 	return x
 }

@@ -51,6 +51,8 @@ type Table struct {
 	given []*worker          // were given tasks and not told yet
 	batch []command.Assigned // room for what tell sends
 
+	rejected []deadOnArrival // empty between commands; see arrival.go
+
 	scratch scratch
 }
 

@@ -56,16 +56,21 @@ func (x *task) group(fairKey string, untilStart bool) {
 	}
 }
 
-// follow makes a task wait for others. One of them that is dead already makes it dead,
-// too, as if that had happened a moment later.
-func (t *Table) follow(x *task, after []command.TaskID) (broken *task) {
+// follow makes a task wait for others, and returns the first of them that has failed already. A
+// forgotten one counts as cancelled: at cluster version 3, CheckSubmit can overlook it.
+func (t *Table) follow(x *task, after []command.TaskID) (broken failure) {
 	for _, id := range after {
 		y := t.byID.at(id)
+		if y == nil && id > x.id { // or a later task with that ID would become its predecessor in a snapshot
+			id = 0
+		}
 		switch {
-		case succeeded(y.place) || slices.Contains(x.tie().after, id):
+		case y != nil && succeeded(y.place) || slices.Contains(x.tie().after, id):
 			continue
+		case y == nil:
+			broken = cmp.Or(broken, failure{id, command.StateCancelled})
 		case y.place >= command.StateStopping:
-			broken = cmp.Or(broken, y)
+			broken = cmp.Or(broken, failure{id, y.place})
 			t.watch(x, id)
 		default:
 			y.tie().lead(x)

@@ -86,7 +86,7 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 		x.allow(s.Own)
 	}
 	if t.revise(a, x, &r); lateOnArrival(a, s) {
-		t.expire(a, x)
+		t.reject(a, x, failure{})
 	}
 	return x
 }
