@@ -217,8 +217,11 @@ func TestARefusalDoesNotCommitWhatIsAboutToBeOverwritten(t *testing.T) {
 	two := c.nodes[2]
 	c.lose = func(m *raftpb.Message) bool { return apart(m) && m.GetFrom() != 2 && m.GetTo() != 2 }
 	two.stuck = true
-	for two.raw.BasicStatus().GetCommit() <= before {
-		c.pass(20 * ms)
+	for _, n := range c.nodes {
+		n.Unreachable(2) // or the leader would wait for an answer to the probe that was lost
+	}
+	for end := c.now + second; two.raw.BasicStatus().GetCommit() <= before; c.pass(20 * ms) {
+		require.Less(t, c.now, end, "the leader's entries do not arrive")
 	}
 	c.nodes[1].Campaign()
 	c.settle()

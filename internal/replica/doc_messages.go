@@ -38,6 +38,9 @@
 //   - MsgApp to a lagging follower: Has no entries while old ones are read from disk in the background.
 //     An empty append commits no further than the entry whose term it matches. Only applied entries are
 //     read this way.
+//   - MsgApp that repeats an unanswered one: Has no entries, because the first may still be under way.
+//     It is a valid append for the same reason. Any answer to it, or a report that the follower is
+//     unreachable, lets the entries be sent again.
 //
 // # Delayed or merged Raft messages
 //
@@ -64,6 +67,8 @@
 //
 //   - An empty append or an acknowledgement that a later one of the same term follows in the queue: The
 //     later one says at least as much. Rejections are not merged.
+//   - A queued append of an earlier term: The sender no longer leads in that term. The next leader
+//     sends what the follower lacks.
 //   - A pre-vote from a higher ID with an equal log, within two ticks of the node's own: The other node
 //     grants this node's pre-vote, so the vote does not split. If this node cannot win, it grants the
 //     other's next one.

@@ -69,7 +69,9 @@ func (r *Replica) Ready(now Now) (w Work, ok bool) {
 	defer r.contain("get ready")
 	r.pass(now.Mono)
 	w.Packed = r.pack(now)
-	w.Conf, r.conf = r.conf, nil
+	if w.Conf, r.conf = r.conf, nil; w.Conf != nil {
+		r.unanswered.keepMembers(w.Conf)
+	}
 	w.Send, r.answers = r.answers, nil
 	if !r.raw.HasReady() {
 		return w, w.Conf != nil || w.Send != nil
@@ -118,6 +120,9 @@ func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 	case m.GetFrom() != r.id:
 	case m.GetType() == raftpb.MsgReadIndex:
 		r.testify(m)
+		w.Send = append(w.Send, m)
+	case m.GetType() == raftpb.MsgApp:
+		r.stripRepeat(m)
 		w.Send = append(w.Send, m)
 	default:
 		r.tie.sent(m)

@@ -85,6 +85,8 @@ type Replica struct {
 	early    []*raftpb.Message // read rounds that wait until this leader serves
 	answers  []*raftpb.Message // to read rounds that raft was not asked for; they go with the next Ready
 
+	unanswered unanswered
+
 	office office
 	timers timers // of the machine, as of the last response of ApplyEntries
 	mono   uint64 // of the last turn
@@ -117,6 +119,7 @@ func New(cfg Config) (r *Replica, err error) {
 	r = &Replica{
 		id: cfg.ID, proposer: cfg.Proposer, machine: cfg.Machine, log: cfg.Storage, depth: cfg.Depth,
 		election: uint64(cfg.ElectionTicks) * cfg.Tick, patience: cfg.ElectionTicks, state: raft.StateFollower,
+		unanswered: unanswered{},
 	}
 	r.prepare()
 	if _, r.group.conf, err = cfg.Storage.InitialState(); err != nil {
@@ -210,11 +213,12 @@ func (r *Replica) Transfer(to uint64) {
 	}
 }
 
-// Unreachable says that an append to a peer was lost: the next ones go one at a time
-// until it answers.
+// Unreachable says that an append to a peer was lost. Its entries are sent again, one append at a
+// time until the peer answers.
 func (r *Replica) Unreachable(id uint64) {
 	defer r.contain("mark a peer unreachable")
 	if r.err == nil {
+		delete(r.unanswered, id)
 		r.raw.ReportUnreachable(id)
 	}
 }
@@ -246,6 +250,8 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 		return r.stepWritten(m)
 	case raftpb.MsgStorageApplyResp:
 		return r.stepApplied(m)
+	case raftpb.MsgAppResp:
+		r.unanswered.settle(m)
 	case raftpb.MsgSnap:
 		m = r.readdress(m)
 	case raftpb.MsgPreVote:

@@ -57,6 +57,7 @@
 //     number of voters lives.
 //   - A node that the logs of the others do not reach catches up by a snapshot, and has
 //     the reference's state then (protocol 17).
+//   - A leader sends a peer the entries at a position again only after an answer of that peer.
 //   - Reads see everything acknowledged before they began (P1), watches every change
 //     once and in order (P7).
 //   - New work succeeds within 5 s of cluster time after the last fault (P10). Once the

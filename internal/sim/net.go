@@ -1,5 +1,7 @@
 package sim
 
+import "go.etcd.io/raft/v3/raftpb"
+
 // network connects nodes and clients by their places: 0 to n-1 are nodes. Nothing
 // keeps its order.
 type network struct {
@@ -66,6 +68,7 @@ type traffic struct{ Sent, Lost, Doubled, Late int }
 type message struct {
 	from, to int
 	class    class
+	raft     *raftpb.Message // nil unless the class is ofRaft
 }
 
 // fate is what a script does to a message: nothing, if it is zero.
@@ -77,11 +80,17 @@ type fate struct {
 // send delivers a message some time, or not, or twice. Each copy has a delay of its own, so that
 // nobody can count on coming behind another.
 func (n *network) send(from, to int, c class, deliver func()) {
+	n.carry(message{from: from, to: to, class: c}, deliver)
+}
+
+// carry is send for a message whose contents a script may look at.
+func (n *network) carry(m message, deliver func()) {
+	from, to, c := m.from, m.to, m.class
 	l, t := &n.links[from][to], &n.w.stats.Traffic[c]
 	t.Sent++
 	var f fate
 	if n.rule != nil {
-		f = n.rule(message{from, to, c})
+		f = n.rule(m)
 	}
 	if f.lost || l.blocked || n.w.rnd.IntN(1000) < l.lost || c == ofNotice && n.w.rnd.IntN(1000) < n.unheard {
 		t.Lost++

@@ -82,6 +82,7 @@ type process struct {
 	role              raft.StateType
 	routes            map[*client]bool // whom this leader tells of what concerns its sessions
 	reads             reads
+	underWay          appendCheck
 	snapshot          uint64            // index of the newest
 	carries           map[uint64]*carry // to whom this node sends one
 	arrival           arrival
@@ -237,6 +238,7 @@ func (n *node) take() {
 	}
 	for _, m := range inbox {
 		if !n.quiet {
+			n.underWay.received(m)
 			_ = n.rep.Step(m) // raft has no use for some
 			n.w.cfg.mutant.noteHint(n, m)
 		}
@@ -299,8 +301,9 @@ func (n *node) send(m *raftpb.Message) {
 	}
 	to := n.w.place(m.GetTo())
 	n.w.check.votes(m)
+	n.underWay.sent(n.w, m)
 	n.w.note("send", n.at, m.GetTo()<<8|uint64(m.GetType()), m.GetTerm()<<32|m.GetIndex())
-	n.w.net.send(n.at, to.at, ofRaft, func() {
+	n.w.net.carry(message{n.at, to.at, ofRaft, m}, func() {
 		if !n.w.contest.delays(to, m) {
 			to.receive(m)
 		}

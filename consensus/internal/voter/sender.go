@@ -24,9 +24,12 @@ const (
 )
 
 const (
-	maxControl = 1024     // messages waiting for a peer; what raft drops it sends again
-	maxLog     = 512      // appends waiting for a peer
-	maxLogSize = 32 << 20 // and their bytes
+	maxControl = 1024 // messages waiting for a peer; what raft drops it sends again
+
+	// The appends waiting for a peer, and their bytes. Both limits are above what Raft keeps in flight
+	// (256 appends, and 32 MiB plus one append), because a drop makes it send all of that again.
+	maxLog     = 512
+	maxLogSize = 48 << 20
 )
 
 // peer is another voter: two senders, so that a heartbeat never waits behind an
@@ -101,6 +104,9 @@ func (v *Voter) unsent(m *raftpb.Message) {
 // put queues a message or drops it. For a peer that is stopped a queue without a bound would grow
 // until the log is in memory a second time; raft sends again what it needs. One message always
 // fits, or a large append could never go.
+//
+// Raft sends an empty append at every response to a heartbeat. Each replaces the one before it, so
+// that they do not fill the queue of a slow peer.
 func (s *sender) put(m *raftpb.Message) {
 	size, limit := 0, maxControl
 	if s.class == transport.ClassRaftLog {
@@ -110,6 +116,9 @@ func (s *sender) put(m *raftpb.Message) {
 		}
 	}
 	s.mu.Lock()
+	if last := len(s.queue) - 1; last >= 0 && replaces(m, s.queue[last]) {
+		s.queue = s.queue[:last]
+	}
 	full := len(s.queue) >= limit || s.size+size > maxLogSize && len(s.queue) > 0
 	if !full {
 		s.queue = append(s.queue, m)
@@ -121,6 +130,19 @@ func (s *sender) put(m *raftpb.Message) {
 		return
 	}
 	s.bell.Notify()
+}
+
+// replaces reports whether old is an empty append, and m an append at the same position.
+func replaces(m, old *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgApp && old.GetType() == raftpb.MsgApp && len(old.GetEntries()) == 0 &&
+		m.GetTerm() == old.GetTerm() && m.GetIndex() == old.GetIndex()
+}
+
+// withoutOutdated removes the appends of earlier terms. The peer would ignore them, and on a slow
+// link the messages of the present term would wait for them.
+func (s *sender) withoutOutdated(msgs []*raftpb.Message) []*raftpb.Message {
+	term := s.voter.view.Load().term
+	return slices.DeleteFunc(msgs, func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && m.GetTerm() < term })
 }
 
 func (s *sender) take() []*raftpb.Message {
@@ -187,8 +209,7 @@ func (s *sender) run(ctx context.Context) {
 			return
 		case <-s.bell:
 		}
-		msgs := s.thin(s.take())
-		for len(msgs) > 0 {
+		for msgs := s.withoutOutdated(s.thin(s.take())); len(msgs) > 0; msgs = s.withoutOutdated(msgs) {
 			reused, began := s.stream != nil, time.Now()
 			sent, err := s.write(ctx, &buf, msgs)
 			if err != nil {

@@ -49,6 +49,36 @@ var bugs = []bug{
 		test: replica + "TestAVoterWhoseCampaignFailedSoonVotesForAnother",
 	},
 	{
+		name: "a repeated probe carries its entries",
+		rows: []string{"An append that repeats", "MsgApp that repeats"},
+		file: replica + "probe.go", find: "m.Entries = nil", with: "if !BUG { $0 }",
+		test: sim + "TestAFailoverSendsASlowFollowerEachEntryOnce",
+	},
+	{
+		name: "the entries of a lost probe are never sent",
+		rows: []string{"MsgApp that repeats"},
+		file: replica + "replica.go", find: "r.unanswered.settle(m)", with: "if !BUG { $0 }",
+		test: replica + "TestTheEntriesOfALostProbeAreSentAgain",
+	},
+	{
+		name: "entries follow an empty probe",
+		rows: []string{"MsgApp that repeats"},
+		file: replica + "probe.go", find: "|| r.probing(m)", with: "|| !BUG && r.probing(m)",
+		test: replica + "TestEntriesWaitForTheAnswerToAnEmptyProbe",
+	},
+	{
+		name: "empty appends fill the queue",
+		rows: []string{"An empty append or an acknowledgement"},
+		file: voter + "sender.go", find: "last >= 0", with: "!BUG && $0",
+		test: voter + "TestEmptyAppendsDoNotFillTheQueueOfASlowPeer",
+	},
+	{
+		name: "appends of the present term are outdated",
+		rows: []string{"A queued append of an earlier term"},
+		file: voter + "sender.go", find: "m.GetTerm() < term", with: "($0 || BUG && m.GetTerm() == term)",
+		test: voter + "TestOnlyAppendsOfEarlierTermsAreOutdated",
+	},
+	{
 		name: "a follower read skips the term check",
 		rows: []string{"A follower's read request", "MsgReadIndexResp without"},
 		file: replica + "read.go", find: "ask.GetLogTerm() != r.term", with: "!BUG && $0",
