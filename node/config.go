@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/placeholder"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -133,7 +134,7 @@ type Config struct {
 	// right. Mutual TLS identities and the seal on gossip are derived from it: who has
 	// it can be any node. "" is refused unless Listen, Advertise and Join are all
 	// loopback. Every byte counts, surrounding white space too, of which the log warns.
-	// Default "".
+	// An unexpanded placeholder such as "${CLATTER_SECRET}" is refused. Default "".
 	Secret string
 
 	// SecretFile names a file with the secret instead. It is made with 32 random
@@ -142,7 +143,9 @@ type Config struct {
 	//
 	// Blank lines, lines that begin with # and padding around a line are ignored. The file may
 	// be UTF-8 or UTF-16, with a byte order mark or without, and have any line endings. A line
-	// in quotes, with a trailing comment or with an unfilled placeholder is an error.
+	// in quotes, with a trailing comment or with an unfilled placeholder is an error. A cluster
+	// that already uses a placeholder can admit it, while it rotates, with a line such as
+	// insecure "${CLATTER_SECRET}".
 	//
 	// Each other line is a secret: the node uses the first and accepts all. A change of the file takes
 	// effect in about a second; while it is missing or invalid, the node keeps its secrets. So a secret
@@ -314,11 +317,15 @@ func (c *Config) check() error {
 	return errors.Join(errs...)
 }
 
-// checkSecret allows a node without a secret only where nothing leaves this machine.
+// checkSecret refuses a secret that is easy to guess, and allows none only where nothing leaves this machine.
 func (c *Config) checkSecret(bad func(field, format string, args ...any)) {
 	switch {
 	case c.Secret != "" && c.SecretFile != "":
 		bad("SecretFile", "Secret is set too: use one of them")
+	case len(c.Secret) >= minSecretBytes && placeholder.Is(c.Secret):
+		bad("Secret", "%s", placeholderAdvice)
+	case placeholder.Is(c.Secret): // too short for any cluster to have used it
+		bad("Secret", "it looks like a placeholder that was not filled in: give the real secret")
 	case c.Secret != "" && len(c.Secret) < 16:
 		bad("Secret", "%d bytes: use 16 or more, 32 random ones are right", len(c.Secret))
 	case c.Secret == "" && c.SecretFile == "" && !c.loopback():

@@ -21,6 +21,7 @@ import (
 //
 // The error has a *[ConfigError] for each variable that cannot be read; [Start] checks the result as
 // a whole. A CLATTER_ variable that has no effect is logged, with the name that was probably meant.
+// An empty CLATTER_CLUSTER selects the default name, and is logged too.
 func ConfigFromEnv() (Config, error) {
 	cfg := Config{Listen: "127.0.0.1:7946", Secret: os.Getenv(setting.Prefix + "SECRET")} // every byte of it counts
 	var files setting.TLSFiles
@@ -95,6 +96,9 @@ func ConfigFromEnv() (Config, error) {
 	}
 	if given["LOG_LEVEL"] || given["LOG_FORMAT"] {
 		cfg.Logger = setting.Logger(os.Stderr, level, json)
+	}
+	if setting.FirstSet("CLUSTER") != "" && !given["CLUSTER"] {
+		cmp.Or(cfg.Logger, slog.Default()).Warn("CLATTER_CLUSTER " + setting.EmptyCluster)
 	}
 	var err error
 	if cfg.TLS, err = files.Load(setting.TLSFiles{CA: "CLATTER_TLS_CA", Cert: "CLATTER_TLS_CERT", Key: "CLATTER_TLS_KEY"}); err != nil {

@@ -90,7 +90,7 @@ func loadSecrets(path string, log *slog.Logger) ([][]byte, error) {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
 	warnOfSecrets(lines, log.With("file", path))
-	if first, _, _ := bytes.Cut(bytes.TrimSpace(file), []byte("\n")); !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
+	if first, _, _ := bytes.Cut(bytes.TrimSpace(file), []byte("\n")); !lines[0].insecure && !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
 		log.Info("the secret is not the literal first line of its file: a node of the first release, which skips no comments and decodes nothing, reads this file differently",
 			"file", path, "line", lines[0].number)
 	}
@@ -105,12 +105,14 @@ func secretsIn(lines []secretLine) [][]byte {
 	return secrets
 }
 
-// warnOfSecrets points out lines that are valid secrets and may not be meant as they are read.
+// warnOfSecrets points out lines that are valid secrets but are insecure, or may not be meant as they are read.
 func warnOfSecrets(lines []secretLine, log *slog.Logger) {
 	prose := func(l secretLine) bool { return utf8.Valid(l.secret) && bytes.ContainsFunc(l.secret, unicode.IsSpace) }
 	mixed := slices.ContainsFunc(lines, func(l secretLine) bool { return !prose(l) })
 	for _, l := range lines {
 		switch {
+		case l.insecure:
+			log.Warn("the node accepts a placeholder as a secret, which anyone can guess: finish the rotation and remove the insecure line", "line", l.number)
 		case mixed && prose(l):
 			log.Warn("a line of words is accepted as a secret: if it is a heading, begin it with #", "line", l.number)
 		case !utf8.Valid(l.secret) && !strings.ContainsFunc(string(l.secret), unicode.IsControl):

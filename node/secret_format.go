@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/internal/placeholder"
 	"github.com/clatter-go/clatter/internal/textfile"
 )
 
@@ -20,13 +21,14 @@ var (
 
 // secretLine is one secret of a file.
 type secretLine struct {
-	number int // from 1
-	secret []byte
+	number   int // from 1
+	secret   []byte
+	insecure bool // it is a placeholder that the line admits on purpose
 }
 
 // parseSecrets returns the secrets of a file, in order. A secret is a line without its padding. A
 // line that is not UTF-8 loses only white space, so that a file of random bytes is a secret too.
-// Errors name the line and never quote it.
+// An insecure line yields the placeholder that it quotes. Errors name the line and never quote it.
 func parseSecrets(file []byte) ([]secretLine, error) {
 	text, err := textfile.Decode(file)
 	if err != nil {
@@ -47,10 +49,14 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 		if line == "" {
 			continue
 		}
+		if secret, ok := insecureSecret(line); ok {
+			secrets = append(secrets, secretLine{number: i + 1, secret: []byte(secret), insecure: true})
+			continue
+		}
 		if err := checkSecretLine(line); err != nil {
 			return nil, fmt.Errorf("line %d %w", i+1, err)
 		}
-		secrets = append(secrets, secretLine{i + 1, []byte(line)})
+		secrets = append(secrets, secretLine{number: i + 1, secret: []byte(line)})
 	}
 	switch {
 	case len(secrets) > 0:
@@ -100,7 +106,6 @@ var ambiguousSecrets = []struct {
 	{regexp.MustCompile(`\x{feff}`), "contains a byte order mark, as when two files are joined: put each secret on a line of its own"},
 	{regexp.MustCompile(`^(/\*|<!--|\{#|<#|(?i:rem)|::)(\s|$)|^/\*.*\*/$|^<!--.*-->$`), "looks like a comment of an unsupported kind: begin each comment line with #"},
 	{regexp.MustCompile(`^` + pemHeader), "begins a PEM block, whose first line is public: use a line of random characters, such as the output of `openssl rand -hex 32`"},
-	{regexp.MustCompile(`^(\{\{.*\}\}|\{%.*%\}|<%.*%>|\$\{.*\}|\$\(.*\)|\$[A-Z]+(_[A-Z]+)+|%[A-Z_]+%|<[\pL _-]+>)$`), "looks like a placeholder that was not filled in: replace it with the secret"},
 	{regexp.MustCompile(`\s(#|(//|;)\s)`), "may end in a comment: move the comment to a line of its own"},
 	{regexp.MustCompile(`^(".*"|'.*'|“.*”|‘.*’)$`), "is in quotes, which may or may not be part of the secret: write the secret without them"},
 	{regexp.MustCompile(`(?i)^(export\s+)?([a-z]+[_.-]?)*(secret|password|token|[_.-]key)(\s*=\s*[^=\s]|:\s)`), "looks like a setting with a name: write the secret alone, without the name"},
@@ -108,6 +113,13 @@ var ambiguousSecrets = []struct {
 
 // checkSecretLine returns an error whose text continues "line N".
 func checkSecretLine(line string) error {
+	if rest, ok := strings.CutPrefix(line, insecurePrefix); ok && placeholder.Is(rest) {
+		return fmt.Errorf(`is not a valid insecure line: put the placeholder, of %d bytes or more, in double quotes, and write \" for a quote inside it`, minSecretBytes)
+	}
+	if placeholder.Is(line) {
+		return errors.New("looks like a placeholder that was not filled in: replace it with the secret; " +
+			`if the text is already in use, write the line as insecure "THE TEXT" and rotate to a new one, as docs/deployment.md describes`)
+	}
 	// Random bytes are not text and match a form only by chance. UTF-16 with its mark is not UTF-8 either.
 	if utf8.ValidString(line) || strings.Count(line, "\x00") > len(line)/3 {
 		for _, a := range ambiguousSecrets {

@@ -121,6 +121,9 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	if _, set := os.LookupEnv(envPrefix + "POLICY_FILE"); set || a.given("policy-file") {
 		cfg.Authorize = node.PolicyFile(f.policyFile) // Start refuses an empty path
 	}
+	if cfg.Cluster == "" || setting.FirstSet("CLUSTER") != "" && !a.given("cluster") {
+		a.warn("--cluster or CLATTER_CLUSTER %s", setting.EmptyCluster)
+	}
 	if cfg.Standbys == 0 {
 		cfg.Standbys = -1 // none
 	}

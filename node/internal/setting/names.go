@@ -109,3 +109,8 @@ func editDistance(a, b string) int {
 	}
 	return d[len(a)][len(b)]
 }
+
+// EmptyCluster is the warning for a cluster name that is set but empty; it follows the name of the
+// setting. Such a value is not refused, because existing clusters may run with it.
+const EmptyCluster = `is empty, so the node uses the cluster name "clatter" and the backups of that name: ` +
+	`if the value was not filled in, stop the node and correct it; otherwise leave the setting out`

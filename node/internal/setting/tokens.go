@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/placeholder"
 	"github.com/clatter-go/clatter/internal/textfile"
 )
 
@@ -32,6 +33,10 @@ func ParseTokens(text string) (Tokens, error) {
 		}
 		if len(fields) == 0 {
 			continue
+		}
+		if placeholder.Is(strings.Join(fields[1:], " ")) {
+			return nil, fmt.Errorf("line %d: the token looks like a placeholder that was not filled in, which anyone can guess: "+
+				"replace it, here and at its caller, with the output of 'openssl rand -hex 16'", i+1)
 		}
 		if len(fields) != 2 || command.NameProblem(fields[0]) != "" || strings.ContainsAny(fields[0], `:=,"'`) || len(fields[1]) < minToken ||
 			strings.ContainsFunc(fields[1], func(r rune) bool { return r < ' ' || r == '"' || r == '\'' || r > '~' }) {
