@@ -38,9 +38,10 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //  1. No new task starts. Running handlers get their Workers.Drain, but are told to stop half way
 //     to the deadline of ctx at the latest, or 10 s before it if that is later. An interrupted
 //     task goes back to its queue with its checkpoint, and the attempt does not count.
-//  2. Leaders are told to stop. Functions under Do, also in other sites, may finish until that same
-//     point in time, or for 10 s if ctx has no deadline. All are waited for. Then locks, leaderships
-//     and sessions are released, and other nodes get time to finish this node's volatile tasks.
+//  2. When all handlers have returned or were told to stop, leaders are told to stop. Functions under
+//     Do, also in other sites, may go on until half way to the deadline, or for 10 s if ctx has none,
+//     and then have the remaining time to stop. All are waited for. Then locks, leaderships and
+//     sessions are released, and other nodes get time to finish this node's volatile tasks.
 //  3. Meanwhile the node's vote and the Raft leadership go to members that stay. If no member can
 //     take the vote, a voter with a Dir keeps it and is expected back.
 //  4. With [Config].Backups, the last voter stops acknowledging writes and saves a final backup.

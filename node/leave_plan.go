@@ -25,7 +25,7 @@ const (
 type stage int
 
 const (
-	stageInterrupt stage = iota // task handlers and functions under Do are told to stop
+	stageInterrupt stage = iota // task handlers are told to stop, and so are functions under Do unless their grace ends earlier
 	stageLastCall               // so are the holders of what was acquired during Leave
 	stageGiveUp                 // functions that still run are not waited for any longer
 	stageRelease                // nor is the release of tasks and holds
@@ -43,6 +43,8 @@ type leavePlan struct {
 	ctx    [stages]context.Context
 	cancel [stages]context.CancelCauseFunc
 
+	graceFor time.Duration // how long functions under Do may go on
+
 	mu       sync.Mutex // guards what follows
 	cleanups []func()
 	stopped  bool
@@ -56,6 +58,10 @@ func newLeavePlan(ctx context.Context, forBackup func(total time.Duration) time.
 	deadline, limited := ctx.Deadline()
 	handedOver := deadline.Add(-forBackup(time.Until(deadline)))
 	reserve := min(time.Until(handedOver)/2, maxReserve)
+	p.graceFor = defaultGrace
+	if limited {
+		p.graceFor = time.Until(handedOver) / 2
+	}
 	for s := range stages {
 		base := context.WithoutCancel(ctx)
 		if limited && ctx.Err() == nil {
@@ -72,13 +78,11 @@ func newLeavePlan(ctx context.Context, forBackup func(total time.Duration) time.
 	return p
 }
 
-// grace returns a context that ends when functions under Do have to stop.
+// grace returns a context that ends when functions under Do have to stop. With a deadline that is
+// at half time: Leave cannot tell a function that needs time to finish from one that needs time to
+// stop once it is told to.
 func (p *leavePlan) grace() (context.Context, context.CancelFunc) {
-	ctx := p.ctx[stageInterrupt]
-	if _, limited := ctx.Deadline(); limited {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, defaultGrace)
+	return context.WithTimeout(p.ctx[stageInterrupt], p.graceFor)
 }
 
 func part(reserve time.Duration, s stage) time.Duration {

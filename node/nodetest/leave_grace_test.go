@@ -85,3 +85,32 @@ func TestCloseWithACancelledContextFreesTheSessionAfterItsFunctions(t *testing.T
 		require.Empty(t, heldLocks(t, n, "m"))
 	})
 }
+
+func TestADistantLeaveGivesFunctionsUnderDoTimeToFinishAndTimeToStop(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const long = 50 * time.Second // a little less than half of the time
+		n, results := nodetest.New(t, 1).Node(0), make(chan error, 3)
+		consume := func(ctx context.Context, _ *lock.Hold) error {
+			<-ctx.Done()
+			time.Sleep(long)
+			results <- errorOf(n.KV("").Put(context.WithoutCancel(ctx), "offset", nil))
+			return nil
+		}
+		startDo(n, "consumer", consume)
+		startDo(n, "payment", func(ctx context.Context, _ *lock.Hold) error {
+			results <- workFor(ctx, long)
+			return nil
+		})
+		go func() {
+			_ = n.Election("leader").Run(t.Context(), func(ctx context.Context, _ *election.Leadership) error {
+				return n.Mutex("leader's").Do(ctx, consume)
+			})
+		}()
+		time.Sleep(time.Second)
+		require.NoError(t, n.Leave(leaveBudget(t, 2*time.Minute)))
+		for range cap(results) {
+			require.NoError(t, <-results)
+		}
+	})
+}
