@@ -42,6 +42,8 @@ type Coder struct {
 	buf          []byte  // writing: what is written so far; reading: what is at hand
 	stream       *stream // reading: what follows buf; nil if buf is all
 	carried      string  // the last carry that was coded in full
+
+	observer Observer // see Observe
 }
 
 // Writer returns a coder that appends the fields of a cluster version to b. The zero Coder writes too.
@@ -75,6 +77,7 @@ func (c *Coder) Uint64(v *uint64) {
 	if !c.Reading {
 		// Appending in place stores only the length. binary.AppendUvarint would store the pointer too.
 		x := *v
+		c.observe(x)
 		for ; x >= 1<<7; x >>= 7 {
 			c.buf = append(c.buf, byte(x)|1<<7)
 		}
@@ -173,6 +176,7 @@ func (c *Coder) Bytes(v *[]byte) {
 // String writes without going through Bytes, because the conversion would copy the string.
 func (c *Coder) String(v *string) {
 	if !c.Reading {
+		c.observe(uint64(len(*v)))
 		c.buf = binary.AppendUvarint(c.buf, uint64(len(*v)))
 		c.buf = append(c.buf, *v...)
 		return

@@ -132,13 +132,10 @@ func TestWriteGoldenDirectories(t *testing.T) {
 // Two replicas start from their checkpoints. The other two have none, so they must execute every
 // block again and reach the recorded hash. No call succeeds unless three agree.
 func TestReleasedDirectoriesOpenAndReplay(t *testing.T) {
-	files, err := filepath.Glob("testdata/formats/v*.zip")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) {
+	for file, rules := range map[string]uint64{"v1.zip": 1, "v2.zip": 2} {
+		t.Run(file, func(t *testing.T) {
 			netns.Run(t, func(t *testing.T) {
-				archive, err := zip.OpenReader(file)
+				archive, err := zip.OpenReader(filepath.Join("testdata/formats", file))
 				require.NoError(t, err)
 				dir := t.TempDir()
 				require.NoError(t, os.CopyFS(dir, archive))
@@ -158,6 +155,7 @@ func TestReleasedDirectoriesOpenAndReplay(t *testing.T) {
 				for _, r := range g.replicas {
 					status := r.Status()
 					require.NoError(t, status.Err, status.Name)
+					require.Equal(t, rules, status.Rules, status.Name)
 					require.Zero(t, status.Transfers, "%s has not used its own files", status.Name)
 				}
 			})

@@ -1,0 +1,49 @@
+package aged
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Written is a time shortly after the last entry of the state. Nothing that [Read] lists expires within
+// days of it.
+var Written = time.Date(2026, time.June, 1, 1, 0, 0, 0, time.UTC)
+
+const (
+	// many is the usual number of records of a kind. It fills more than two slices of a view, and with
+	// names of the greatest length more than the largest stream buffer.
+	many = 1100
+
+	minute = uint64(time.Minute)
+	long   = uint64(30 * 24 * time.Hour) // for whatever must not expire
+)
+
+// Build returns the aged state at a cluster version. The result depends only on the version and the
+// build. Build never decodes that state, so it also works in a build that cannot.
+func Build(clusterVersion int) (*machine.Machine, error) { return build(clusterVersion, false) }
+
+func build(clusterVersion int, thin bool) (*machine.Machine, error) {
+	b := &builder{m: machine.New(), version: clusterVersion, thin: thin, index: 1, wall: Written.Add(-time.Hour).UnixNano()}
+	for _, step := range []func(){
+		b.bootstrap,
+		b.restore, // early, because it replaces most tables
+		b.clockJumps,
+		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
+		b.keys, b.counters, b.onceKeys, b.limiters,
+		b.queues, b.tasks, b.lostTasks, b.deadLetters, b.fairTasks, b.groups, b.schedules,
+		b.sessions, b.arrival,
+		b.correctedTasks, b.wrongClock,
+		b.backlog, // last, because further entries would work it off
+	} {
+		step()
+	}
+	if b.err == nil {
+		b.err = b.m.Check()
+	}
+	if b.err != nil {
+		return nil, fmt.Errorf("build the aged state at version %d: %w", clusterVersion, b.err)
+	}
+	return b.m, nil
+}

@@ -1,0 +1,47 @@
+package aged_test
+
+import (
+	"slices"
+	"strings"
+)
+
+// exception allows stored fields to be unset because no command can set them. Most are in a type that
+// other places set in full.
+type exception struct {
+	within []string // parts of the lines that lead to the fields; one of them must occur
+	fields []string // parts of the fields' own lines, which follow
+	reason string
+}
+
+var exceptions = []exception{
+	{[]string{"&kept[i]"}, []string{"&e.Session", "&e.Seq", "&e.N)"}, "the history keeps only events for watchers, which name no session or task"},
+	{[]string{"h.Fields("}, []string{"&d.lineage"}, "a lineage is dropped when its wait is granted"},
+	{[]string{"r.Fields("}, []string{"&r.token", "&due", "&d.wanted", "&d.reason", "&d.ending"}, "only a hold has a token or can be revoked"},
+	{[]string{"r.result.Fields("}, []string{"&r.Code", "&r.Token"}, "a once key keeps only a success, and no command that grants a token takes one"},
+	{[]string{"d.Declaration.Fields("}, []string{"&m.Withdraw"}, "a withdrawal removes its declaration"},
+	{
+		[]string{"o.values.Fields(", "o.hidden.Fields("}, []string{"&m.Queue", "&m.MaxReady", "&m.Retention", "&m.MaxCrashes", "&m.DeadRetention"},
+		"these settings cannot be overridden",
+	},
+	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
+	{[]string{"bucket.go"}, []string{"k.Uint64(&b.at)"}, "only versions 1 and 2 write it in this way"},
+}
+
+// withoutExceptions returns the problems that no exception covers, and the exceptions that cover none.
+func withoutExceptions(problems []string) (left, unused []string) {
+	for _, e := range exceptions {
+		for _, within := range e.within {
+			for _, field := range e.fields {
+				before := len(problems)
+				problems = slices.DeleteFunc(problems, func(problem string) bool {
+					_, rest, found := strings.Cut(problem, within)
+					return found && strings.Contains(rest, field)
+				})
+				if len(problems) == before {
+					unused = append(unused, field+" within "+within+": "+e.reason)
+				}
+			}
+		}
+	}
+	return problems, unused
+}

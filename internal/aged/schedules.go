@@ -1,0 +1,47 @@
+package aged
+
+import (
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// schedules leaves many schedules, of which one has ticked, changed, run by hand and been paused.
+func (b *builder) schedules() {
+	const queue = "aged/schedules"
+	var last command.CronAnswer
+	send := func(c command.Cron) {
+		c.Queue, c.Seen, c.Next = queue, last.Rev, b.wall+int64(long)
+		if c.CronDefinition == (command.CronDefinition{}) {
+			c.CronDefinition = last.CronDefinition
+		}
+		if r := b.do(b.app, command.OpCron, &c); b.err == nil {
+			b.check(command.Decode(r.Body, &last))
+		}
+	}
+	register := func(name, schedule string, timing uint64) {
+		send(command.Cron{Name: name, Schedule: schedule, New: true, CronRequest: command.CronRequest{CronDefinition: command.CronDefinition{Timing: timing, Options: 1}}})
+	}
+	for i := range many {
+		register(name("schedule", i), "@daily", 1)
+	}
+	const busy = "busy"
+	task := []command.TaskSpec{{Unique: "tick"}}
+	register(busy, "@hourly", 1)
+	register(busy, "@daily", 2)
+
+	// A tick under a wall clock that is ahead makes the schedule rewind.
+	const ahead = command.CronRewindAfter + int64(time.Minute)
+	b.stepWall(ahead)
+	send(command.Cron{Name: busy, Ticks: []uint64{uint64(b.wall)}, Tasks: task})
+	b.stepWall(-ahead)
+	send(command.Cron{Name: busy, CronRequest: command.CronRequest{Rewind: true}})
+	if b.version < version.Third {
+		return
+	}
+	b.do(b.app, command.OpControlCron, &command.ControlCron{Queue: queue, Name: busy, Action: command.CronRun})
+	send(command.Cron{Name: busy})
+	send(command.Cron{Name: busy, Ticks: []uint64{uint64(last.Requested)}, Tasks: task, CronRequest: command.CronRequest{Manual: true}})
+	b.do(b.app, command.OpControlCron, &command.ControlCron{Queue: queue, Name: busy, Action: command.CronPause})
+}
