@@ -21,6 +21,8 @@ import (
 const (
 	nodes = 5
 	far   = nodes
+
+	standbys = 2 // so every node of the home site has a replica
 )
 
 var (
@@ -38,6 +40,9 @@ type cluster struct {
 	net     *network
 	history *soak.History
 	epoch   time.Duration
+	root    string // the directory of the run; Dir is below it in a later phase
+	data    string // has the data directories
+	idle    bool   // the workers run no workload
 	procs   [nodes + 1]*process
 	starts  [nodes + 1]int
 }
@@ -50,8 +55,9 @@ func nodeName(i int) string {
 }
 
 func (c *cluster) now() time.Duration   { return event.Clock() - c.epoch }
-func (c *cluster) program() string      { return filepath.Join(c.Dir, "worker") }
-func (c *cluster) dataDir(i int) string { return filepath.Join(c.Dir, nodeName(i)) }
+func (c *cluster) program() string      { return filepath.Join(c.root, "worker") }
+func (c *cluster) backupFile() string   { return filepath.Join(c.root, "backup") }
+func (c *cluster) dataDir(i int) string { return filepath.Join(c.data, nodeName(i)) }
 
 func (c *cluster) log(line string) {
 	_, _ = fmt.Fprintf(c.Log, "%s %6.1fs %s\n", time.Now().Format(time.TimeOnly), c.now().Seconds(), line)
@@ -80,7 +86,8 @@ func (c *cluster) start(hosts ...int) error {
 			"-proc", name, "-dir", c.dataDir(i), "-branches", filepath.Join(c.Dir, "branches"),
 			"-host", addresses(i)[0], "-peers", strings.Join(addresses(peers...), " "),
 			"-gateways", strings.Join(addresses(gatewayHosts...), " "),
-			"-expect", strconv.Itoa(expect), "-epoch", c.epoch.String(), fmt.Sprint("-small-log=", c.SmallLog))
+			"-expect", strconv.Itoa(expect), "-epoch", c.epoch.String(), fmt.Sprint("-small-log=", c.SmallLog),
+			"-backup", c.backupFile(), fmt.Sprint("-idle=", c.idle))
 		if name != Survivor {
 			cmd.Env = append(cmd.Environ(), "GOMAXPROCS=1") // waking idle threads costs much of the CPU time
 		}
@@ -147,13 +154,13 @@ func (c *cluster) await(ctx context.Context, what string, missing func() []strin
 	}
 }
 
+// close ends the workers that still run.
 func (c *cluster) close() {
 	for _, p := range c.procs {
 		if p != nil {
 			p.close()
 		}
 	}
-	c.net.close()
 }
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -15,5 +15,5 @@ type Config struct {
 	Log      io.Writer // gets a line for each fault and each recovery
 }
 
-// Survivor is the process that is never restarted, so that leaks show in it.
+// Survivor is the process that runs through all faults, so that leaks show in it.
 const Survivor = "n0.1"

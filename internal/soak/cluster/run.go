@@ -21,7 +21,8 @@ import (
 const faultsPerRound = 10
 
 // Run builds the worker, runs the cluster under faults, and loads what the workers record into h. It
-// fails if it cannot run, if a worker exits by itself, or if the cluster stops making progress.
+// fails if it cannot run, if a worker exits by itself, if the cluster stops making progress, or if its
+// final state cannot be read back.
 func Run(ctx context.Context, cfg Config, h *soak.History) error {
 	// Pdeathsig ties a child to the thread that started it.
 	runtime.LockOSThread()
@@ -30,7 +31,8 @@ func Run(ctx context.Context, cfg Config, h *soak.History) error {
 	if err != nil {
 		return err
 	}
-	c := &cluster{Config: cfg, net: net, history: h}
+	defer net.close()
+	c := &cluster{Config: cfg, net: net, history: h, root: cfg.Dir, data: cfg.Dir}
 	err = c.run(ctx)
 	c.close()
 	return errors.Join(err, h.Load(cfg.Dir))
@@ -54,7 +56,10 @@ func (c *cluster) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.finish(ctx)
+	if err := c.finish(ctx); err != nil {
+		return err
+	}
+	return c.checkStoredState(ctx)
 }
 
 func (c *cluster) round(ctx context.Context, faults *plan, end time.Duration) error {
@@ -76,7 +81,6 @@ func (c *cluster) round(ctx context.Context, faults *plan, end time.Duration) er
 
 // awaitProgress waits until every node has a replica and every feature works in every process.
 func (c *cluster) awaitProgress(ctx context.Context) error {
-	const standbys = 2
 	h, procs, since := c.history, c.running(), c.now()
 	return c.await(ctx, "progress of every feature", func() []string {
 		return slices.Concat(h.Degraded(procs, since, standbys), h.Stalled(procs, since), h.Lagging(procs, since))

@@ -121,6 +121,7 @@ const (
 	Lookup     Kind = "lookup"     // the healthy instances are List
 
 	Status  Kind = "status"
+	Stored  Kind = "stored"  // Value sums up the stored data
 	Leave   Kind = "leave"   // the node's Leave
 	Done    Kind = "done"    // the Command Key has finished
 	Failure Kind = "failure" // the worker cannot do its job because of Err

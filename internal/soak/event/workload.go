@@ -15,6 +15,10 @@ const (
 	Ballast Command = "ballast" // write enough to compact the log
 	Quiet   Command = "quiet"   // stop making writes, but go on handling tasks and observing
 	Final   Command = "final"   // wait until no work is left, and record the final state
+	Backlog Command = "backlog" // submit tasks that nobody handles
+	Digest  Command = "digest"  // record what is stored
+	Backup  Command = "backup"  // write the backup file
+	Restore Command = "restore" // restore that file
 )
 
 // The limit of both rate limiters.

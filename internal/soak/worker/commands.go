@@ -29,6 +29,14 @@ func (w *worker) execute(ctx context.Context, c event.Command) error {
 	switch c {
 	case event.Ballast:
 		return w.ballast(ctx)
+	case event.Backlog:
+		return w.backlog(ctx)
+	case event.Digest:
+		return w.digest(ctx)
+	case event.Backup:
+		return w.backup(ctx)
+	case event.Restore:
+		return w.restore(ctx)
 	case event.Quiet:
 		w.quiet.Store(true)
 		w.writers.Wait()

@@ -11,8 +11,10 @@ import (
 	"github.com/clatter-go/clatter/internal/soak/event"
 )
 
+const totalCounter = "counter/total"
+
 func startCounters(ctx context.Context, w *worker, home cluster) {
-	total, ids := home.Counter("counter/total"), home.Counter("counter/ids")
+	total, ids := home.Counter(totalCounter), home.Counter("counter/ids")
 	w.write(ctx, 2*time.Second, func(ctx context.Context) {
 		call := begin(event.Event{Kind: event.Add})
 		var err error

@@ -31,6 +31,10 @@ var (
 	expect   = flag.Int("expect", 0, "the size of the cluster to bootstrap")
 	epoch    = flag.Duration("epoch", 0, "CLOCK_MONOTONIC at the start of the run")
 	smallLog = flag.Bool("small-log", false, "keep 1 MiB of log")
+
+	idle       = flag.Bool("idle", false, "run no workload")
+	backupFile = flag.String("backup", "", "the file of the commands backup and restore")
+	recovering = flag.Bool("recover", false, "only write that file from the data directory")
 )
 
 const (
@@ -40,6 +44,12 @@ const (
 
 func main() {
 	flag.Parse()
+	if *recovering {
+		if err := recoverDirectory(); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	if *proc == "" || *dir == "" || *branches == "" {
 		log.Fatal("worker: -proc, -dir and -branches are required; TestSoak starts this program")
 	}

@@ -13,8 +13,10 @@ import (
 	"github.com/clatter-go/clatter/internal/soak/event"
 )
 
+const registerPrefix = "reg/"
+
 func startRegisters(ctx context.Context, w *worker, home cluster) {
-	store := home.KV("reg/")
+	store := home.KV(registerPrefix)
 	w.write(ctx, 800*time.Millisecond, func(ctx context.Context) { readAndWrite(ctx, store) })
 	w.serve(ctx, "Watch", func() error {
 		for {

@@ -39,8 +39,11 @@ type worker struct {
 
 // start starts the workloads. The far site runs those that work across sites, against the home site.
 func (w *worker) start(ctx context.Context) error {
-	home := startSites(ctx, w)
 	startStatus(ctx, w)
+	if *idle {
+		return nil
+	}
+	home := startSites(ctx, w)
 	startBank(ctx, w)
 	startRegisters(ctx, w, home)
 	startCounters(ctx, w, home)
