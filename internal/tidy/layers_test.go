@@ -53,8 +53,8 @@ func TestCodeThatOnlyTalksToTheClusterDoesNotDependOnTheStateMachine(t *testing.
 			importers = append(importers, f.room)
 		}
 	}
-	// These keep a replica of the state, but for the last two, which read backups.
-	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node", "node/internal/archive"}, importers)
+	// These keep a replica of the state, except for node and its archive, which read backups, and two packages for tests.
+	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node", "node/internal/archive", "internal/aged", "internal/bugtest"}, importers)
 
 	for _, dir := range []string{"consensus/internal/client", "consensus/internal/protocol", "internal/permit"} {
 		paths := dependencies(files, dir)
@@ -66,7 +66,7 @@ func TestCodeThatOnlyTalksToTheClusterDoesNotDependOnTheStateMachine(t *testing.
 func TestThePackagesOfTheStateMachineDependOnlyOnThoseBelowThem(t *testing.T) {
 	files, _ := tree(t)
 	below := []string{module + "internal/version"}
-	for _, dir := range []string{"internal/codec", "internal/command", "internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/keytable", "internal/machine"} {
+	for _, dir := range []string{"internal/codec", "internal/command", "internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/keytable", "internal/machine/internal/changeindex", "internal/machine"} {
 		require.Contains(t, packages(files), dir)
 		for _, path := range dependencies(files, dir) {
 			if strings.HasPrefix(path, module) {

@@ -17,11 +17,12 @@ import (
 // internal/ needs no entry: see helper. Imports match exactly, so a row that allows a package
 // does not allow the packages below it. A package without a row uses its parent directory's.
 var floors = map[string][]string{
-	"internal/machine":                     {"internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/keytable"},
-	"internal/machine/internal/keytable":   {},
-	"internal/machine/internal/limittable": {"internal/machine/internal/table"},
-	"internal/machine/internal/tasktable":  {"internal/machine/internal/table"},
-	"internal/machine/internal/table":      {},
+	"internal/machine":                      {"internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/keytable", "internal/machine/internal/changeindex"},
+	"internal/machine/internal/changeindex": {"internal/machine/internal/table"},
+	"internal/machine/internal/keytable":    {},
+	"internal/machine/internal/limittable":  {"internal/machine/internal/table"},
+	"internal/machine/internal/tasktable":   {"internal/machine/internal/table"},
+	"internal/machine/internal/table":       {},
 
 	"internal/founding": {},
 	"internal/deque":    {},
@@ -323,6 +324,7 @@ var banned = map[string][]string{
 
 // unwinds lists files whose panics never reach the host, with the reason.
 var unwinds = map[string]string{
+	"internal/bugtest/bugtest.go":  "only tests import it, and the state machine recovers",
 	"workqueue/forkjoin/future.go": "whoever calls Join is unwound up to Run, which returns an error",
 }
 

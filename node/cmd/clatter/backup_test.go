@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -34,7 +35,7 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 
 	var info node.BackupInfo
 	shell{}.json(t, &info, "backup", "inspect", path)
-	require.Equal(t, []any{"clatter", 1, 3}, []any{info.Cluster, info.Keys, info.Version})
+	require.Equal(t, []any{"clatter", 1, version.Newest}, []any{info.Cluster, info.Keys, info.Version})
 
 	c.ok(t, "kv", "put", "color", "blue")
 	require.Contains(t, c.fails(t, exitConflict, "backup", "save", path), "--force")
