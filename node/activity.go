@@ -68,6 +68,10 @@ type QueueActivity struct {
 
 	// OldestRunning is the age of the oldest handler call or reservation, even if its task was given up.
 	OldestRunning time.Duration `json:"oldest_running_ns"`
+
+	// Blocking counts the hung handlers that keep other tasks from starting, because Workers.N or
+	// Concurrency is 1.
+	Blocking int `json:"blocking,omitempty"`
 }
 
 // AttemptCounts counts the attempts that have ended, by outcome.
@@ -110,6 +114,7 @@ func activityOf(r *recorder.Recorder) Activity {
 	for _, q := range r.Queues() {
 		a.Queues = append(a.Queues, QueueActivity{
 			Queue: q.Name, Delay: histogramOf(&q.Delay), Run: histogramOf(&q.Run), CarryDropped: q.NoCarry.Load(), OldestRunning: q.OldestRunning(),
+			Blocking: int(q.Blocking.Load()),
 			Attempts: AttemptCounts{
 				Done: q.Attempts[recorder.Done].Load(), Failed: q.Attempts[recorder.Failed].Load(),
 				Dead: q.Attempts[recorder.Dead].Load(), Discarded: q.Attempts[recorder.Discarded].Load(),

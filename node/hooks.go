@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/hooks"
 )
 
@@ -17,6 +18,9 @@ type observed struct {
 
 // Hooks makes observed a [hooks.Source].
 func (o *observed) Hooks() *hooks.Set { return o.hooks }
+
+// DurationWarner makes observed a [duration.WarnerSource].
+func (o *observed) DurationWarner() *duration.Warner { return &o.hooks.Warner }
 
 func (o *observed) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	call := o.hooks.Call(ctx, hooks.Op(cmd.Op.Single()))

@@ -78,6 +78,10 @@ func (a *Activity) metrics(t *exposition) {
 	for _, q := range a.Queues {
 		t.sample(q.OldestRunning.Seconds(), q.Queue)
 	}
+	t.family("gauge", "clatter_task_blocking_handlers", "Hung handlers on this node that keep other tasks from starting, because a limit of 1 applies.", "queue")
+	for _, q := range a.Queues {
+		t.sample(float64(q.Blocking), q.Queue)
+	}
 	t.family("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.", "queue")
 	for _, q := range a.Queues {
 		t.sample(float64(q.CarryDropped), q.Queue)

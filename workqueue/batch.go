@@ -46,7 +46,7 @@ func (t *BatchTask[T]) Context() context.Context { return t.ctx }
 
 // HandleBatch is [Queue.Handle] for a handler that takes several tasks at once. A batch starts when it
 // has b.Size tasks or its first task has waited for b.Wait. w.N batches run at a time; the default
-// is 1, and w.N times b.Size is at most 65 536.
+// is 1, and w.N times b.Size is at most 65 536. With 1, no batch starts while another hangs; see [Workers].
 //
 // Attempts, results, middleware, hooks, metrics, Concurrency and Rate all apply to single tasks. A task
 // counts as running while it waits for its batch. When ctx ends or the node leaves, such tasks are
@@ -62,15 +62,19 @@ func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, 
 	if h == nil {
 		return q.failed("handle", check.Invalid("the BatchHandler", "is nil"))
 	}
+	q.engine.env.Hooks.WarnIfShortButNotNone("Batch.Wait", b.Wait)
 	c := &collector[T]{
 		Batch: b, queue: q, handler: h,
 		arrivals: make(chan *member[T]), slots: make(chan struct{}, w.N), stopped: make(chan struct{}),
+	}
+	if w.N == 1 {
+		c.gate = executor.NewGate()
 	}
 	served := make(chan struct{})
 	defer c.work.Wait()
 	defer close(served)
 	c.work.Go(func() { c.collect(served) })
-	return q.serve(ctx, c.join, w.Use, executor.PoolOptions{N: w.N * b.Size, Drain: w.Drain, Batch: true, Stopped: c.stopped})
+	return q.serve(ctx, c.join, w.Use, executor.PoolOptions{N: w.N * b.Size, Drain: w.Drain, Batch: true, Stopped: c.stopped, Serial: w.N == 1, Gate: c.gate})
 }
 
 func (b Batch) check(workers int) error {

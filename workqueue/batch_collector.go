@@ -18,14 +18,16 @@ type collector[T any] struct {
 	queue    *Queue[T]
 	handler  BatchHandler[T]
 	arrivals chan *member[T]
-	slots    chan struct{} // one element for each batch that fills or runs
-	stopped  chan struct{} // closed when no further batch may start
+	slots    chan struct{}  // one element for each batch that fills or runs
+	stopped  chan struct{}  // closed when no further batch may start
+	gate     *executor.Gate // nil unless only one batch may run at a time
 	work     sync.WaitGroup
 }
 
 // member is an attempt on its way through a batch.
 type member[T any] struct {
 	task    BatchTask[T]
+	job     *executor.Job
 	ctx     context.Context // of the attempt
 	timeout time.Duration
 	last    bool // a retry whose failure would make the task dead
@@ -38,7 +40,7 @@ type member[T any] struct {
 func (c *collector[T]) join(ctx context.Context, t *Task[T]) error {
 	limits, failed := t.job.EffectiveLimits(&c.queue.executor.Options), int(t.job.Failed)
 	m := &member[T]{
-		task: BatchTask[T]{Task: t}, ctx: ctx, timeout: limits.Timeout, last: failed > 0 && failed+1 >= limits.Attempts,
+		task: BatchTask[T]{Task: t}, job: t.job, ctx: ctx, timeout: limits.Timeout, last: failed > 0 && failed+1 >= limits.Attempts,
 		arrived: time.Now(), done: make(chan struct{}),
 	}
 	for arrivals := c.arrivals; ; arrivals = nil {
@@ -48,6 +50,7 @@ func (c *collector[T]) join(ctx context.Context, t *Task[T]) error {
 		case <-m.done:
 		case <-ctx.Done():
 		case <-c.stopped:
+		case <-c.gate.Shut(): // another node may be able to run the task
 		}
 		if m.taken.Swap(true) {
 			<-m.done
@@ -123,15 +126,22 @@ func (c *collector[T]) run(batch []*member[T]) {
 	}
 	ctx, timeout, cancel := batchContext(batch)
 	defer cancel()
-	// A hung batch gives up its slot, as its tasks give up their workers.
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(x.Options.Lease, free) })()
+	var returned atomic.Bool
+	defer returned.Store(true)
+	defer context.AfterFunc(ctx, func() {
+		time.AfterFunc(x.Options.Lease, func() {
+			if !returned.Load() {
+				c.hung(batch, context.Cause(ctx), free)
+			}
+		})
+	})()
 
 	tasks := make([]*BatchTask[T], len(batch))
 	for i, m := range batch {
 		tasks[i] = &m.task
 		defer close(m.done)
 		if timeout > 0 {
-			defer x.WatchTimeout(ctx, m.task.job, timeout)()
+			defer x.WatchTimeout(ctx, m.job, timeout)()
 		}
 	}
 	err := executor.ErrGoexit
@@ -149,6 +159,22 @@ func (c *collector[T]) run(batch []*member[T]) {
 		}
 	}()
 	err = c.queue.call(ctx, func(ctx context.Context, _ *Task[T]) error { return c.handler(ctx, tasks) }, tasks[0].Task)
+}
+
+// hung handles a batch that has not returned one Lease after cause ended its context. It gives up its
+// slot, as its tasks give up their workers, unless it is the only one.
+func (c *collector[T]) hung(batch []*member[T], cause error, free func()) {
+	if c.gate == nil {
+		free()
+	}
+	if errors.Is(cause, ErrTimeout) || errors.Is(cause, ErrDraining) { // WatchTimeout and Leave report these
+		return
+	}
+	jobs := make([]*executor.Job, len(batch))
+	for i, m := range batch {
+		jobs[i] = m.job
+	}
+	c.queue.executor.BatchHung(jobs)
 }
 
 // stoppedByOther reports whether the context of the batch has ended because of another task.

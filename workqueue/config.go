@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -56,12 +57,12 @@ func (m Mode) String() string {
 // WAN. Open refuses a shorter one.
 type Config struct {
 	Mode        Mode                                       // Durable
-	MaxAttempts int                                        // failed attempts after which a task is dead; default 25
+	MaxAttempts int                                        // failed attempts after which a task is dead; default 25. Above 1, an attempt that fails with consensus.ErrOverloaded does not count
 	Backoff     func(attempt int, err error) time.Duration // wait after failed attempt 1, 2, ...; default full jitter up to 1 s, 2 s, 4 s ... 15 min
 	Lease       time.Duration                              // durable: how long claims outlive a node that is not heard of; default 10 s, at WAN pace 15 s
-	Timeout     time.Duration                              // the handler's ctx ends after it; default none. If it is not back a Lease later, its worker is replaced and a durable attempt fails
+	Timeout     time.Duration                              // the handler's ctx ends after it; default none. If it is not back a Lease later, its worker is replaced and a durable attempt fails; see Workers.N and Concurrency for the exceptions
 	MaxReady    int                                        // Submit returns ErrFull beyond this many tasks; durable: waiting to start or to retry, in the cluster; volatile: unfinished, submitted here; default 1 000 000
-	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound
+	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound. Above 1, a handler that hangs after its Timeout stops counting; with 1, it keeps its claim and blocks the queue
 	Rate        Rate                                       // durable: most tasks that are started in the cluster per time; default no bound
 	Retention   time.Duration                              // finished tasks other than dead ones, and their results, are kept, at most 100 000 of them and 256 MiB; default 1 h
 	Steal       Steal                                      // how this node takes tasks from others
@@ -73,7 +74,8 @@ type Config struct {
 	DeadRetention time.Duration
 
 	// ConcurrencyPerKey is the most tasks of one [FairKey] that nodes have claimed at once in the
-	// cluster. The default is no limit. Durable queues only.
+	// cluster. The default is no limit. Durable queues only. A handler that hangs after its Timeout
+	// stops counting, even if the limit is 1.
 	ConcurrencyPerKey int
 
 	set command.Setting // the cluster-wide fields that were given, recorded by withDefaults
@@ -109,7 +111,11 @@ type Steal struct {
 
 // Workers says how many handlers a Handle call runs at once.
 type Workers struct {
-	N     int           // default GOMAXPROCS
+	// N defaults to GOMAXPROCS. If it is set to 1, two calls of the handler never overlap, so one that
+	// hangs blocks the Handle call until it returns. Otherwise a handler that has not returned one Lease
+	// after its ctx ended is replaced by an extra worker, and more than N may run.
+	N int
+
 	Drain time.Duration // after ctx ended, running handlers have this long before their ctx ends, and then the attempt does not count; default 30 s
 	Use   []Middleware  // around each attempt, the first one outermost; default none
 
@@ -207,6 +213,15 @@ func (c Config) check() error {
 		check.Unit("Retention", duration.SettingOrNone(c.Retention)),
 		check.Unit("DeadRetention", duration.Setting(c.DeadRetention)),
 	)
+}
+
+// warnIfShort logs the durations of a valid Config that may lack their unit.
+func (c Config) warnIfShort(h *hooks.Set) {
+	h.WarnIfShort("Config.Timeout", c.Timeout)
+	h.WarnIfShort("Config.Lease", c.Lease)
+	h.WarnIfShort("Rate.Per", c.Rate.Per)
+	h.WarnIfShortButNotNone("Config.Retention", c.Retention)
+	h.WarnIfShortButNotNone("Config.DeadRetention", c.DeadRetention)
 }
 
 // outlives refuses a lease under which no session would ever be opened: tasks would be taken and

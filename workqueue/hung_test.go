@@ -31,7 +31,7 @@ func TestAHungHandlerIsReplacedUntilItReturns(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
 		hanging, release := context.WithCancel(t.Context())
-		qs, stop := serve(t, nodes, Config{Mode: mode, Backoff: retryAtOnce}, 1, func(string) Handler[load] {
+		qs, stop := serve(t, nodes, Config{Mode: mode, Backoff: retryAtOnce}, 2, func(string) Handler[load] {
 			return func(_ context.Context, task *Task[load]) error {
 				if task.Payload.N == 1 {
 					<-hanging.Done()
@@ -56,7 +56,7 @@ func TestAHungHandlerIsReplacedUntilItReturns(t *testing.T) {
 
 		release()
 		pass(time.Second)
-		require.Equal(t, []int{1, 1}, []int{q.executor.WorkerCount(), q.executor.Capacity()})
+		require.Equal(t, []int{2, 2}, []int{q.executor.WorkerCount(), q.executor.Capacity()})
 		requireEnd(t, q, submitLoad(t, q, 0), "done", 1)
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -86,7 +87,8 @@ func InTx(tx *kv.Tx, id ...*TaskID) TaskOption {
 }
 
 // MaxAttempts is how many attempts of the task may fail until it is dead, 1 to 1 000 000. It goes
-// before the [Config] of whatever node runs the task:
+// before the [Config] of whatever node runs the task. Above 1, an attempt that is refused at a limit
+// of the cluster does not count.
 //
 //	reports.Submit(ctx, yearly, workqueue.MaxAttempts(3), workqueue.Timeout(time.Hour))
 func MaxAttempts(n int) TaskOption { return func(s *spec) { s.Limits.Attempts, s.counted = n, true } }
@@ -101,6 +103,13 @@ const (
 	mostAttempts = 1_000_000
 	mostTime     = 365 * 24 * time.Hour
 )
+
+// warnIfShort logs the durations of a valid task that may lack their unit.
+func (s *spec) warnIfShort(h *hooks.Set) {
+	h.WarnIfShort("workqueue.Timeout", s.Limits.Timeout)
+	h.WarnIfShort("ExpireAfter", s.Expiry)
+	h.WarnIfShort("Unique", s.Window)
+}
 
 // checkOwn refuses also what an option sets to 0, which would be none.
 func (s *spec) checkOwn() error {

@@ -64,6 +64,7 @@ func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 	if err := cfg.outlives(q.engine.leastLease); err != nil {
 		return err
 	}
+	cfg.warnIfShort(q.engine.env.Hooks)
 	opened, err := q.engine.open(q.name, cfg)
 	if err == nil {
 		// Not ours: the first Open of the name has decided for the whole node.
@@ -202,6 +203,7 @@ func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error)
 		}
 	}
 	if err = cmp.Or(s.check(q.cfg.Mode), s.applyExpiry()); err == nil {
+		s.warnIfShort(q.engine.env.Hooks)
 		s.Payload, err = encodePayload(payload)
 	}
 	return s, err
@@ -235,6 +237,7 @@ func (s *spec) choose(opts []TaskOption) error {
 // Several Handle calls of one queue share its tasks. A nil h, or Workers that cannot be,
 // are an [*InvalidError].
 func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
+	serial := w.N == 1 // a default of 1 depends on the machine, so no program can rely on it
 	w = w.withDefaults()
 	if err := cmp.Or(q.engine.checkWorker(), w.check()); err != nil {
 		return q.failed("handle", err)
@@ -242,7 +245,7 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	if h == nil {
 		return q.failed("handle", check.Invalid("the Handler", "is nil"))
 	}
-	return q.serve(ctx, h, w.Use, executor.PoolOptions{N: w.N, Drain: w.Drain})
+	return q.serve(ctx, h, w.Use, executor.PoolOptions{N: w.N, Drain: w.Drain, Serial: serial})
 }
 
 // serve is Handle for arguments that were checked.
@@ -251,6 +254,7 @@ func (q *Queue[T]) serve(ctx context.Context, h Handler[T], use []Middleware, w 
 	if err != nil {
 		return q.failed("handle", err)
 	}
+	q.engine.env.Hooks.WarnIfShortButNotNone("Workers.Drain", w.Drain)
 	if d, ok := q.executor.Source.(*durable.Queue); ok {
 		defer d.BeginHandling(w.Drain)()
 	}

@@ -5,7 +5,8 @@
 // A node logs one failed attempt of each queue every 10 s, with the number of others.
 //
 // If a handler returns [consensus.ErrOverloaded], or [ErrFull] from a hard limit of the cluster, its
-// task is retried within 1 to 30 s, depending on its age. That attempt counts only with AtMostOnce.
+// task is retried within 1 to 30 s, depending on its age. That attempt counts only with AtMostOnce
+// or a MaxAttempts of 1.
 //
 // A new checkpoint resets a task's count of lost workers, and an outage of many nodes counts once.
 // Right after an outage, a task may be assigned to a worker that died in it, and then starts with
@@ -16,6 +17,10 @@
 // of them, or three times its workers if that is more. After a timeout, a durable attempt fails, and a
 // task with three hung handlers on one node is dead. A volatile task stays with its handler. The tasks
 // of a hung batch are retried one by one on that node.
+//
+// A limit of 1 also holds for a hung handler. With a Workers.N of 1 it gets no extra worker, and under
+// a Concurrency of 1 its attempt does not fail, so it keeps its claim. Other tasks
+// then wait until it returns, its node stops or loses its lease, or the concurrency limit is raised.
 //
 // # Dead tasks
 //

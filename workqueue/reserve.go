@@ -81,6 +81,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	if ctx.Err() != nil {
 		return nil, q.failed("reserve from", context.Cause(ctx))
 	}
+	q.engine.env.Hooks.WarnIfShort("Reserve", d)
 	defer q.executor.Readers.Use(q.engine.env, reflect.TypeFor[T]())()
 	got := make(chan *Reservation[T])
 	ended, stop, started := q.executor.ServeOne(ctx, func(own context.Context, j *executor.Job, part func()) executor.Outcome {
@@ -183,6 +184,7 @@ func (r *Reservation[T]) Extend(d time.Duration) error {
 		return r.failed("extend", ErrTimeout)
 	}
 	r.timer.Reset(d)
+	r.queue.engine.env.Hooks.WarnIfShort("Extend", d)
 	return nil
 }
 

@@ -91,6 +91,8 @@ func (w *write) lifetime(option string, d time.Duration, realTime bool) {
 		w.refuse(consensus.ErrInvalid, "a %s of %v: it must be longer than 0", option, d)
 	} else if err := duration.Computed(d); err != nil {
 		w.refuse(consensus.ErrInvalid, "%s %v", option, err)
+	} else if duration.Doubtful(d) && w.keeper != nil {
+		duration.WarnerOf(w.keeper.Cluster).WarnIfShort("kv."+option, d)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
 )
 
 // Limiter gives out the tokens of one limit, which the cluster knows by its name.
@@ -30,6 +31,7 @@ func New(k *session.Keeper, leases *Leases, name string, l Limit) *Limiter {
 	m := &Limiter{keeper: k, leases: leases, name: name, limit: l.withDefaults()}
 	if m.terms, m.wrong = m.limit.terms(); m.wrong == nil {
 		m.wrong = session.CheckName("limiter", name)
+		warnIfShort(k, l)
 	}
 	if m.limit.Burst < minShare {
 		m.limit.Mode = Strict
@@ -246,6 +248,7 @@ func (l *Limiter) Set(ctx context.Context, to Limit) error {
 	what := fmt.Sprintf("set the limit of %s to %v", display.Quote(l.name), to)
 	terms, err := to.terms()
 	if err == nil {
+		warnIfShort(l.keeper, to)
 		err = l.check()
 	}
 	if err != nil {
@@ -257,4 +260,11 @@ func (l *Limiter) Set(ctx context.Context, to Limit) error {
 	}
 	res, err := s.Do(ctx, command.OpSetLimit, &command.SetLimit{Name: l.name, First: l.terms, Limit: terms})
 	return session.Outcome(what, res, err, nil)
+}
+
+// warnIfShort logs a Per that may lack its unit.
+func warnIfShort(k *session.Keeper, l Limit) {
+	if k != nil {
+		duration.WarnerOf(k.Cluster).WarnIfShort("Limit.Per", l.Per)
+	}
 }

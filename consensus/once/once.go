@@ -148,6 +148,9 @@ func Do[T any](ctx context.Context, c Client, key string, fn func(context.Contex
 		return v, false, fmt.Errorf("once %.80q: %w", key, err)
 	}
 	k := call[T]{key: key, fn: fn, options: o, store: c.KV(Prefix)}
+	if duration.Doubtful(o.retain) && k.store != nil && kv.KeeperOf(k.store) != nil {
+		duration.WarnerOf(kv.KeeperOf(k.store).Cluster).WarnIfShort("once.Retain", o.retain)
+	}
 	if err = k.known(ctx); !k.replayed && err == nil {
 		err = k.inTurn(ctx, c.Mutex(Prefix+key))
 	}

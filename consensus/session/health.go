@@ -30,7 +30,7 @@ func WithHealth(every time.Duration, check func(context.Context) error) Option {
 }
 
 // apply collects options, and refuses what could never work before anything is sent.
-func apply(opts []Option) (o options, err error) {
+func (k *Keeper) apply(opts []Option) (o options, err error) {
 	for _, opt := range opts {
 		if opt == nil {
 			return o, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
@@ -45,6 +45,8 @@ func apply(opts []Option) (o options, err error) {
 		err = fmt.Errorf("%w: a health check every %v", consensus.ErrInvalid, h.every)
 	case duration.Setting(h.every) != nil:
 		err = fmt.Errorf("%w: the interval of WithHealth %w", consensus.ErrInvalid, duration.Setting(h.every))
+	default:
+		duration.WarnerOf(k.Cluster).WarnIfShort("WithHealth", h.every)
 	}
 	return o, err
 }

@@ -83,7 +83,7 @@ func (s *Session) leaveBehind() {
 // Session opens a session for a program: unlike those of Open it can be resumed, and may be
 // bound to the health of its owner. Errors: as Open; that of a health check that fails.
 func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option) (*Session, error) {
-	o, err := apply(opts)
+	o, err := k.apply(opts)
 	if err == nil {
 		err = k.possible(ttl)
 	}
@@ -114,7 +114,7 @@ func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option)
 // [consensus.UnknownError] whose Retry resumes the session again.
 func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Option) (*Session, error) {
 	secret, opts = slices.Clone(secret), slices.Clone(opts) // the session and a Retry outlive the call
-	o, err := apply(opts)
+	o, err := k.apply(opts)
 	switch {
 	case err != nil:
 	case id == 0 || len(secret) == 0:

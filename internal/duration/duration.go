@@ -1,8 +1,12 @@
 // Package duration detects durations that were written without a unit. Go accepts Timeout: 30 and
 // reads it as 30 ns, which silently disables or breaks most settings.
 //
+// Only values that are almost certainly such mistakes are refused, because short durations have valid
+// uses, as in Per: time.Second / 20_000. Callers log a warning for the others that are [Doubtful].
+//
 // Zero and negative values pass; their meaning is up to the caller. The text of each error continues a
-// sentence that begins with the name of the setting.
+// sentence that begins with the name of the setting. Released nested modules import this package, so
+// its exported names and signatures must stay.
 package duration
 
 import (
@@ -10,25 +14,31 @@ import (
 	"time"
 )
 
-// Setting refuses a value below 1 ms. It is for values that are normally constants.
-func Setting(d time.Duration) error { return atLeast(d, time.Millisecond) }
-
-// SettingOrNone is Setting for a field in which 0 selects the default, so that programs write
-// time.Nanosecond for no time at all.
-func SettingOrNone(d time.Duration) error {
+// Setting refuses a value from 2 ns to below 1 µs. It accepts time.Nanosecond, which programs write
+// for no time at all where 0 selects a default.
+func Setting(d time.Duration) error {
 	if d == time.Nanosecond {
 		return nil
 	}
-	return Setting(d)
+	return atLeast(d, time.Microsecond)
 }
 
-// Computed is for values that may come from time.Until or a division. It refuses only those below
-// 100 µs, which still includes a day in seconds and a minute in milliseconds.
-func Computed(d time.Duration) error { return atLeast(d, 100*time.Microsecond) }
+// SettingOrNone is [Setting], for a field whose documentation offers time.Nanosecond.
+func SettingOrNone(d time.Duration) error { return Setting(d) }
+
+// Computed is [Setting], for a value that may come from time.Until or a division.
+func Computed(d time.Duration) error { return Setting(d) }
+
+// Interval refuses a value below 1 ms. It is for settings that pace work in the background, where a
+// shorter one would keep a processor or a database busy. No release has accepted one there.
+func Interval(d time.Duration) error { return atLeast(d, time.Millisecond) }
+
+// Doubtful reports whether d is so short that it may lack its unit, as 3600 and 86400 do.
+func Doubtful(d time.Duration) bool { return d > 0 && d < time.Millisecond }
 
 func atLeast(d, least time.Duration) error {
 	if d <= 0 || d >= least {
 		return nil
 	}
-	return fmt.Errorf("is %v, below the minimum of %v: a number without a unit is nanoseconds, so write it as in %d*time.Second", d, least, int64(d))
+	return fmt.Errorf("is %v, below the minimum of %v: a number without a unit is nanoseconds, so give it one, as in time.Minute", d, least)
 }

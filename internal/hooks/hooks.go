@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/recorder"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 
 // Set is the observers of one node.
 type Set struct {
+	duration.Warner
+
 	cfg                               Config
 	locks, submits, attempts, leaders bool // some element of cfg.Hooks has that hook
 
@@ -51,6 +54,7 @@ type Set struct {
 func New(cfg Config) *Set {
 	cfg.Hooks, cfg.Logger = slices.Clone(cfg.Hooks), cmp.Or(cfg.Logger, slog.Default())
 	s := &Set{cfg: cfg, leader: observe.Leader{Node: cfg.Node}, warned: map[string]time.Time{}}
+	s.Log = cfg.Logger
 	for _, h := range cfg.Hooks {
 		s.locks = s.locks || h.Wait != nil || h.Hold != nil
 		s.submits = s.submits || h.Submit != nil

@@ -31,6 +31,14 @@ func (q *Queue) Ended(o Outcome, n uint64) {
 	}
 }
 
+// CountBlocking adds n to the hung handlers that keep other tasks from starting, because a limit of
+// one applies.
+func (q *Queue) CountBlocking(n int64) {
+	if q != nil {
+		q.Blocking.Add(n)
+	}
+}
+
 // streak is a run of failed attempts. A success ends it without taking a lock, by changing the count of Done.
 type streak struct {
 	length, done uint64

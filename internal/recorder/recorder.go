@@ -96,6 +96,7 @@ type Queue struct {
 	Delay, Run Histogram
 	NoCarry    atomic.Uint64 // see CarryDropped
 	Attempts   [outcomes]atomic.Uint64
+	Blocking   atomic.Int64 // see CountBlocking
 
 	mu     sync.Mutex
 	oldest []func() time.Duration // see Track

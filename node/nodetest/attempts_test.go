@@ -64,7 +64,7 @@ func TestAttemptsThatAHardLimitRefusesDoNotCount(t *testing.T) {
 			put(t, n, "first", "")
 			require.NoError(t, n.Admin().SetLimit(t.Context(), limit, 1))
 			next := leaveQueue(t, n, "next", workqueue.Config{})
-			q := handle(t, n, workqueue.Config{MaxAttempts: 1}, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) (err error) {
+			q := handle(t, n, workqueue.Config{MaxAttempts: 2}, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) (err error) {
 				ctx := t.Context() // the handler's own has headroom for 1,000 more records
 				for key := 'a'; key <= 'z' && err == nil; key++ {
 					_, err = n.KV("").Put(ctx, string(key), nil)
@@ -88,12 +88,13 @@ func TestAHandlerThatHangsAfterLosingItsClaimIsReplaced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
-		q := handle(t, c.Node(0), workqueue.Config{}, workqueue.Workers{N: 1}, func(_ context.Context, task *workqueue.Task[string]) error {
+		q := handle(t, c.Node(0), workqueue.Config{}, workqueue.Workers{N: 2}, func(_ context.Context, task *workqueue.Task[string]) error {
 			if task.Attempt == 1 {
 				<-t.Context().Done()
 			}
 			return nil
 		})
+		require.NoError(t, errorOf(q.Submit(t.Context(), ""))) // for the other worker
 		id, err := q.Submit(t.Context(), "")
 		require.NoError(t, err)
 		time.Sleep(time.Second)

@@ -2,54 +2,51 @@ package nodetest_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/require"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
-	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-func TestDurationsWithoutAUnitAreRefused(t *testing.T) {
+func TestShortDurationsAreAcceptedWithOneWarningAndBareNumbersAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, ctx := nodetest.New(t, 1).Node(0), leaveBudget(t, time.Minute)
-		q := leaveQueue(t, n, "q", workqueue.Config{})
-		open := func(cfg workqueue.Config) error { return errorOf(workqueue.Open[int](n, "other", cfg)) }
-		for _, d := range []time.Duration{30, 86400} {
-			_, _, retained := once.Do(ctx, n, "k", func(context.Context, lock.Token) (int, error) { return 0, nil }, once.Retain(d))
-			for i, err := range []error{
-				retained,
-				open(workqueue.Config{Timeout: d}),
-				open(workqueue.Config{Retention: d}),
-				open(workqueue.Config{DeadRetention: d}),
-				open(workqueue.Config{Rate: workqueue.Rate{Starts: 1, Per: d}}),
-				q.Handle(ctx, func(context.Context, *workqueue.Task[string]) error { return nil }, workqueue.Workers{Drain: d}),
-				errorOf(q.Submit(ctx, "", workqueue.Timeout(d))),
-				errorOf(q.Submit(ctx, "", workqueue.ExpireAfter(d))),
-				errorOf(q.Submit(ctx, "", workqueue.Unique("k", d))),
-				errorOf(q.Reserve(ctx, d)),
-				errorOf(q.Purge(ctx, workqueue.Filter{Older: d})),
-				errorOf(n.KV("").Put(ctx, "k", nil, kv.TTL(d))),
-				errorOf(n.KV("").Put(ctx, "k", nil, kv.Retain(d))),
-				errorOf(n.Mutex("m").Lock(ctx, lock.WithMaxHold(d))),
-				errorOf(n.Mutex("m").Lock(ctx, lock.WithLockDelay(d))),
-				n.Mutex("m").Revoke(ctx, d, ""),
-				errorOf(n.Limiter("l", limit.Limit{Rate: 10, Per: d}).Allow(ctx, "k", 1)),
-				errorOf(n.Session(ctx, time.Minute, session.WithHealth(d, context.Cause))),
-			} {
-				require.ErrorIs(t, err, consensus.ErrInvalid, "call %d with %v", i, d)
+		n, log := loggedNode(t)
+		ctx, q := t.Context(), leaveQueue(t, n, "jobs", workqueue.Config{})
+		open := func(name string, d time.Duration, cfg workqueue.Config) error {
+			return errorOf(workqueue.Open[string](n, name+d.String(), cfg))
+		}
+		for setting, use := range map[string]func(time.Duration) error{
+			"Config.Timeout":       func(d time.Duration) error { return open("a", d, workqueue.Config{Timeout: d}) },
+			"Config.Retention":     func(d time.Duration) error { return open("b", d, workqueue.Config{Retention: d}) },
+			"Config.DeadRetention": func(d time.Duration) error { return open("c", d, workqueue.Config{DeadRetention: d}) },
+			"workqueue.Timeout":    func(d time.Duration) error { return errorOf(q.Submit(ctx, "", workqueue.Timeout(d))) },
+			"ExpireAfter":          func(d time.Duration) error { return errorOf(q.Submit(ctx, "", workqueue.ExpireAfter(d))) },
+			"Unique":               func(d time.Duration) error { return errorOf(q.Submit(ctx, "", workqueue.Unique(d.String(), d))) },
+			"kv.TTL":               func(d time.Duration) error { return errorOf(n.KV("").Put(ctx, "k", nil, kv.TTL(d))) },
+			"Limit.Per": func(d time.Duration) error {
+				return errorOf(n.Limiter(d.String(), limit.Limit{Rate: 1, Per: d}).Allow(ctx, "k", 1))
+			},
+			"WithLockDelay": func(d time.Duration) error { return errorOf(n.Mutex(d.String()).Lock(ctx, lock.WithLockDelay(d))) },
+			"once.Retain": func(d time.Duration) error {
+				_, _, err := once.Do(ctx, n, d.String(), func(context.Context, lock.Token) (bool, error) { return true, nil }, once.Retain(d))
+				return err
+			},
+		} {
+			assert.NoError(t, errors.Join(use(time.Nanosecond), use(time.Microsecond), use(86400)), setting)
+			assert.Equal(t, 1, log.Count("setting="+setting+" "), setting)
+			for _, bare := range []time.Duration{2, 30, 999} {
+				assert.ErrorIs(t, use(bare), consensus.ErrInvalid, setting)
 			}
 		}
-		require.NoError(t, errorOf(q.Submit(ctx, "", workqueue.Delay(30), workqueue.ExpireAfter(400*time.Microsecond))))
-		require.NoError(t, open(workqueue.Config{Retention: time.Nanosecond}))
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/issued"
@@ -81,6 +82,9 @@ func newClient(site string, dir *directory) *client {
 
 // Hooks makes client a hooks.Source.
 func (c *client) Hooks() *hooks.Set { return c.hooks }
+
+// DurationWarner makes client a [duration.WarnerSource].
+func (c *client) DurationWarner() *duration.Warner { return &c.hooks.Warner }
 
 func (c *client) Genesis() uint64 { return c.genesis.Load() }
 

@@ -151,7 +151,7 @@ func checkDuration(what string, d time.Duration) error {
 	if d < 0 {
 		return check.Invalid(what, "is negative")
 	}
-	return check.Unit(what, duration.Setting(d))
+	return check.Unit(what, duration.Interval(d))
 }
 
 func isNil[T any](value T) bool {

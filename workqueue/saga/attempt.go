@@ -115,6 +115,8 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 	case o.failure == nil:
 	case ctx.Err() != nil: // the error may only describe the interruption
 		return move{}
+	case o.failure.kind == overloaded && step.Attempts == 1: // the call may not be safe to repeat
+		o.failure.kind = transient
 	case o.failure.kind == overloaded:
 		return move{err: executor.AtLimit(o.failure.of(r))}
 	}

@@ -82,7 +82,7 @@ func (c Config) check() error {
 		if d < 0 {
 			return invalid("%s is negative", name)
 		}
-		if err := duration.Setting(d); err != nil {
+		if err := duration.Interval(d); err != nil {
 			return invalid("%s %v", name, err)
 		}
 	}

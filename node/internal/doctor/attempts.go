@@ -20,6 +20,7 @@ type attempts struct {
 	idle     bool // the state has no unfinished task
 	retrying int
 	failing  []string // nodes with a long streak
+	blocking []string // nodes with a hung handler under a limit of 1
 	oldest   time.Duration
 	oldestOn string // a node, if one has reported a long attempt
 }
@@ -31,6 +32,9 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 			a := all[own.Queue]
 			if own.Failing >= longStreak {
 				a.failing = append(a.failing, display.Name(v.name))
+			}
+			if own.Blocking > 0 {
+				a.blocking = append(a.blocking, display.Name(v.name))
 			}
 			if own.OldestRunning > max(a.oldest, longWait) {
 				a.oldest, a.oldestOn = own.OldestRunning, display.Name(v.name)
@@ -76,6 +80,12 @@ func (e *examination) checkFailing(queue string, a attempts) {
 }
 
 func (e *examination) checkRunning(queue string, a attempts) {
+	if len(a.blocking) > 0 {
+		e.report(Warning, "queue_blocked", "The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
+			"Queue %s has a hung handler on %s. It keeps other tasks from starting, because Workers.N or Concurrency is 1.",
+			queue, strings.Join(a.blocking[:min(len(a.blocking), maxRepeats)], ", "))
+		return
+	}
 	if a.oldest <= longWait {
 		return
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,5 +55,33 @@ func TestDoctorReportsFailingAndLongAttemptsUntilTheyEnd(t *testing.T) {
 		repair()
 		time.Sleep(time.Minute)
 		require.Empty(t, warnings())
+	})
+}
+
+func TestDoctorReportsAHungHandlerThatBlocksItsQueue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 2)
+		hanging, release := context.WithCancel(t.Context())
+		defer release()
+		q, err := workqueue.Open[string](c.Node(0), "jobs", workqueue.Config{Timeout: time.Second})
+		require.NoError(t, err)
+		go func() {
+			_ = q.Handle(t.Context(), func(context.Context, *workqueue.Task[string]) error { <-hanging.Done(); return nil }, workqueue.Workers{N: 1})
+		}()
+		_, err = q.Submit(t.Context(), "")
+		require.NoError(t, err)
+		blocked := func() bool {
+			time.Sleep(15 * time.Second)
+			d := New(c.Node(1))
+			s, err := d.Survey(t.Context())
+			require.NoError(t, err)
+			findings, err := d.Examine(t.Context(), s)
+			require.NoError(t, err)
+			return slices.ContainsFunc(findings, func(f Finding) bool { return f.Check == "queue_blocked" })
+		}
+		require.True(t, blocked())
+		release()
+		require.False(t, blocked())
 	})
 }

@@ -25,7 +25,7 @@ var AllStates = []string{"ready", "scheduled", executor.StateRetry, "waiting", "
 const maxFilterIDs = 10_000
 
 // ledgerFilter returns the filter as the ledger has it.
-func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, err error) {
+func (d *Queue) ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, err error) {
 	var ok bool
 	if len(f.States) > 0 {
 		states = f.States
@@ -39,6 +39,7 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 	if err := check.Unit("Filter.Older", duration.Computed(f.Older)); err != nil {
 		return m, err
 	}
+	d.engine.Hooks.WarnIfShortButNotNone("Filter.Older", f.Older)
 	if len(f.IDs) > maxFilterIDs {
 		return m, check.Invalid("Filter.IDs", "has %d tasks, at most %d are allowed", len(f.IDs), maxFilterIDs)
 	}
@@ -72,7 +73,7 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 // List goes on for as long as the ledger names a next task. An empty page is not the end: the
 // ledger looks at so many tasks at a time, whether they are what f names or not.
 func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*command.TaskInfo) bool) error {
-	filter, err := ledgerFilter(&f, AllStates...)
+	filter, err := d.ledgerFilter(&f, AllStates...)
 	if err == nil {
 		err = d.supportsGroupFilter(ctx, &filter)
 	}
@@ -130,7 +131,7 @@ func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, c co
 	if f.Newest && f.Limit > 0 {
 		return 0, check.Invalid("Filter.Newest", "cannot choose the tasks to %s: List them and pass their IDs", what)
 	}
-	filter, err := ledgerFilter(&f, defaultStates(c.Action, &f)...)
+	filter, err := d.ledgerFilter(&f, defaultStates(c.Action, &f)...)
 	if err == nil && (c.Action != command.SweepRedrive || f.Key != "" || filter.States&command.ExpiredTasks != 0) {
 		err = d.engine.RequireVersion(ctx, version.Third)
 	}

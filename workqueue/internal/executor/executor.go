@@ -145,7 +145,7 @@ type Executor struct {
 	tracked sync.Once // Metrics keeps the executor for good, so it learns only of one that has workers
 
 	// Each kind of trouble has its own rate-limited log, so that none hides another.
-	dead, failed, overloaded, panicked, unread, ignoring obituary
+	dead, failed, overloaded, panicked, unread, ignoring, blocking obituary
 
 	Local       atomic.Int64 // ready jobs whose records are here; the others were given to this node
 	stocked     atomic.Int32 // workers that may have jobs in their rings, or on the way there
@@ -155,6 +155,7 @@ type Executor struct {
 	lent        atomic.Int32              // workers of the crew that run one task
 	stuck       atomic.Int32              // workers that take nothing more: their handler was given up, or they had one task
 	extra       atomic.Int32              // workers in place of hung ones
+	gated       atomic.Int32              // workers of blocked pools that are not hung themselves; see Gate
 	Stopping    atomic.Int32              // Handle calls that have ended, and wait for their handlers
 	ServiceTime atomic.Int64              // mean ns of an attempt; 0 is not measured yet
 	LowWater    atomic.Int64              // with as few ready jobs the source is told
@@ -279,7 +280,9 @@ func (x *Executor) Target() int {
 }
 
 // Capacity is how many jobs can run here at once.
-func (x *Executor) Capacity() int { return len(x.crew()) - int(x.stuck.Load()) + x.Lingering() }
+func (x *Executor) Capacity() int {
+	return len(x.crew()) - int(x.stuck.Load()+x.gated.Load()) + x.Lingering()
+}
 
 // Lingering is how many handlers still run although their Handle calls have ended. Their jobs count as
 // running here, and must not keep others from the crew.
@@ -370,10 +373,12 @@ func (x *Executor) Prefetch(d time.Duration, limit int) int {
 		return 0
 	}
 	crew := x.crew()
-	hands := len(crew) - int(x.lent.Load()+x.extra.Load()) // a worker that runs one task, or hangs, needs none ahead
+	// A worker that runs one task, hangs or is gated needs none ahead.
+	gated := int(x.gated.Load())
+	hands := len(crew) - int(x.lent.Load()+x.extra.Load()) - gated
 	// While nobody has finished, the mean is about the past. A crew that is stuck in long tasks
 	// would otherwise go on taking tasks that others could start at once.
-	if int(x.Running.Load()) >= len(crew) { // what runs now may be longer than what has run
+	if int(x.Running.Load()) >= len(crew)-gated { // what runs now may be longer than what has run
 		mean = max(mean, youngest(crew))
 	}
 	return int(min(int64(max(hands, 0))*int64(d)/mean, int64(limit)))
@@ -384,7 +389,7 @@ func youngest(crew []*worker) int64 {
 	last := int64(0)
 	for _, w := range crew {
 		began := w.began.Load()
-		if began == 0 {
+		if began == 0 && !w.pool.gate.isShut() {
 			return 0
 		}
 		last = max(last, began)

@@ -10,7 +10,7 @@ import (
 )
 
 // A handler is hung if it has not returned one Lease after its context ended. A goroutine cannot be
-// stopped, so its pool gets an extra worker until the handler returns.
+// stopped, so its pool gets an extra worker until the handler returns. blocking.go has the exceptions.
 
 const (
 	// maxHungPerTask is the number of hung handlers on one node at which their task is dead.
@@ -26,30 +26,36 @@ type hang struct {
 	job      *Job
 	replaced bool // the pool has an extra worker
 	released bool // the node no longer has the task, so the worker counts in Executor.stuck
+	serial   bool // its pool is serial
+	onlySlot bool // it counts as blocking because of a concurrency limit of one
 }
 
 // WatchTimeout watches a handler whose ctx ends after timeout. If it hangs, a durable attempt is
-// given up, because the node would renew the claim for ever. back is called when the handler returns.
+// given up, because the node would renew the claim for ever, unless a concurrency limit of one is in
+// force. back is called when the handler returns.
 func (x *Executor) WatchTimeout(ctx context.Context, j *Job, timeout time.Duration) (back func()) {
-	returned := make(chan struct{})
+	running, returned := context.WithCancel(context.Background())
+	watched := make(chan struct{})
 	late := time.AfterFunc(timeout, func() {
+		defer close(watched)
 		// The Lease begins when the handler can know that its time is over. Where the process stood
 		// still, one timer for both would accuse every handler before it has run again.
 		<-ctx.Done()
 		select {
-		case returned <- struct{}{}:
+		case <-running.Done():
 			return
 		case <-time.After(x.Options.Lease):
 		}
-		x.markHung(x.Options.Durable, func(_ *worker, running *Job) bool { return running == j })
-		if x.Options.Durable {
+		chosen := func(_ *worker, current *Job) bool { return current == j }
+		x.markHung(false, chosen)
+		if x.Options.Durable && x.holdOnlySlot(running, j) {
+			x.markHung(true, chosen)
 			x.giveUp(ctx, j)
 		}
-		returned <- struct{}{}
 	})
 	return func() {
-		if !late.Stop() {
-			<-returned
+		if returned(); !late.Stop() {
+			<-watched
 		}
 	}
 }
@@ -69,7 +75,25 @@ func (x *Executor) giveUp(ctx context.Context, j *Job) {
 func (x *Executor) WatchCancelled(j *Job) {
 	time.AfterFunc(x.Options.Lease, func() {
 		x.markHung(false, func(w *worker, running *Job) bool { return running == j && !w.pool.batch })
+		x.watchSlot(j)
 	})
+}
+
+// BatchHung records that the handler of a batch hangs for another reason than a timeout.
+func (x *Executor) BatchHung(jobs []*Job) {
+	all := make(map[*Job]bool, len(jobs))
+	for _, j := range jobs {
+		all[j] = true
+	}
+	x.markHung(false, func(_ *worker, running *Job) bool { return all[running] })
+	x.watchSlot(jobs[0])
+}
+
+// watchSlot reports a hung job that keeps its claim, for as long as that blocks other tasks.
+func (x *Executor) watchSlot(j *Job) {
+	if x.Options.Durable && x.HungHandlers(j.ID) > 0 {
+		x.env.Go(func() { x.holdOnlySlot(x.env.Ctx, j) })
+	}
 }
 
 // WatchLost watches the handlers whose claims have just ended with their owner.
@@ -77,12 +101,14 @@ func (x *Executor) WatchLost(owner Owner) {
 	time.AfterFunc(x.Options.Lease, func() { x.markHung(true, func(_ *worker, j *Job) bool { return j.Owner == owner }) })
 }
 
-// markHung replaces the workers that still run one of the chosen jobs. See hang for released.
+// markHung replaces the workers that still run one of the chosen jobs, or blocks their pool if it is
+// serial. See hang for released.
 func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) {
 	if x.closed.Load() {
 		return
 	}
 	var found []hang
+	changed := false
 	x.mu.Lock()
 	for _, w := range x.staff {
 		j := w.current.Load()
@@ -94,24 +120,34 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) {
 			continue
 		}
 		if w.hang == nil {
-			w.hang = &hang{job: j, replaced: w.pool.addExtra()}
+			w.hang = &hang{job: j, serial: w.pool.serial}
+			if w.pool.serial {
+				w.pool.countHung(1)
+			} else {
+				w.hang.replaced = w.pool.addExtra()
+			}
 			x.hung[j.ID] = append(x.hung[j.ID], w.hang)
 			found = append(found, *w.hang)
 		}
 		if released && !w.hang.released {
-			w.hang.released = true
+			w.hang.released, changed = true, true
+			x.setOnlySlot(w.hang, false)
 			x.stuck.Add(1)
 		}
 	}
 	x.mu.Unlock()
 	for _, h := range found {
+		if h.serial {
+			x.logBlocking(h.job, "Workers.N is 1")
+			continue
+		}
 		effect := "its worker is not free"
 		if h.replaced {
 			effect = "another worker takes its place"
 		}
 		x.ignoring.tell(x.env, x.Name, h.job, "a handler ignores the end of its ctx: "+effect, "it has not returned within "+x.Options.Lease.String())
 	}
-	if len(found) > 0 {
+	if changed || len(found) > 0 {
 		x.Source.Refill()
 	}
 }
@@ -150,6 +186,10 @@ func (w *worker) retired() bool {
 	}
 	if h.released {
 		x.stuck.Add(-1)
+	}
+	x.setOnlySlot(h, false)
+	if h.serial {
+		w.pool.countHung(-1)
 	}
 	if h.replaced {
 		w.pool.extra--

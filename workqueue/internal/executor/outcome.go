@@ -89,8 +89,9 @@ func Classify(ctx context.Context, cfg Options, j *Job, err error) Outcome {
 			v.cause = recorder.Failed
 		}
 		return v
-	// Nor does it pay for a lack of capacity. Dead tasks would keep a full cluster full.
-	case told == nil && !cfg.AtMostOnce && Overloaded(err):
+	// Nor does it pay for a lack of capacity. Dead tasks would keep a full cluster full. A task
+	// with one attempt does pay, because its handler may not be safe to repeat.
+	case told == nil && !cfg.AtMostOnce && j.EffectiveLimits(&cfg).Attempts != 1 && Overloaded(err):
 		v.End, v.Delay, v.cause = Snooze, overloadDelay(j), recorder.Overloaded
 	case int(j.Failed)+1 >= j.EffectiveLimits(&cfg).Attempts:
 		v.End = Dead

@@ -26,6 +26,8 @@ type PoolOptions struct {
 	Drain   time.Duration
 	Batch   bool          // the attempts of several workers share a call of the handler
 	Stopped chan struct{} // if set, it is closed when nothing more may start
+	Serial  bool          // only one call of the handler runs at a time, even if it hangs
+	Gate    *Gate         // for a serial pool with Batch
 	single  bool          // the one worker runs one task
 }
 
@@ -44,6 +46,10 @@ type pool struct {
 	batch    bool            // see PoolOptions.Batch
 	size     int             // workers that were asked for
 	extra    int             // workers in place of hung ones; guarded by Executor.mu
+	serial   bool            // see PoolOptions.Serial
+	gate     *Gate           // see PoolOptions.Gate
+	hung     int             // hung workers, if it is serial; guarded by Executor.mu
+	gated    int             // its share of Executor.gated; guarded by Executor.mu
 	work     sync.WaitGroup
 }
 
@@ -60,6 +66,7 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	handlers, returned := handling.Begin(headroom.ForWork(handlers), e.Draining)
 	defer returned()
 	p := &pool{executor: x, run: run, ctx: handlers, stopping: cmp.Or(w.Stopped, make(chan struct{})), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
+	p.serial, p.gate = w.Serial, w.Gate
 	// Counted before anything runs, so that Drain and Close wait for this call.
 	if !e.enter() {
 		return fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
@@ -141,6 +148,7 @@ func (x *Executor) dismiss(p *pool) {
 		}
 	}
 	x.workers.Store(&all)
+	p.countHung(0)
 	x.mu.Unlock()
 	buf := make([]*Job, ringSize)
 	for _, w := range crew { // a worker in its handler does not look at its ring for long
@@ -177,6 +185,9 @@ func (p *pool) start(w *worker) { p.work.Go(w.loop) }
 func (w *worker) loop() {
 	defer w.ended()
 	for j := w.next(); j != nil; j = w.next() {
+		if w.pool.gate != nil && w.waitAtGate(j) {
+			continue
+		}
 		ran := w.attempt(w.tie(j), j)
 		w.untie()
 		if w.retired() || ran && w.pool.single {

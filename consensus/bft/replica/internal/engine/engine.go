@@ -213,7 +213,8 @@ func (e *Engine) configure() error {
 	if cfg.FinalizeAfter == 0 {
 		cfg.FinalizeAfter = DefaultFinalizeAfter
 	}
-	if err := duration.SettingOrNone(cfg.FinalizeAfter); err != nil {
+	// Finalizing cannot be undone, so a number such as 3600 must not pass for a duration.
+	if err := duration.Interval(cfg.FinalizeAfter); err != nil && cfg.FinalizeAfter != time.Nanosecond {
 		return fmt.Errorf("FinalizeAfter: %w", err)
 	}
 	if cfg.checkpointEvery == 0 {

@@ -1,0 +1,45 @@
+package duration
+
+import (
+	"cmp"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// Warner logs the valid durations of one node that may lack their unit, once for each setting.
+type Warner struct {
+	Log *slog.Logger
+
+	logged sync.Map // by setting
+}
+
+// WarnerSource is implemented by the adapters through which a node hands its cluster to other packages.
+type WarnerSource interface{ DurationWarner() *Warner }
+
+var fallback Warner
+
+// WarnerOf returns the Warner of a [WarnerSource], and for anything else one with the default logger.
+func WarnerOf(cluster any) *Warner {
+	if s, ok := cluster.(WarnerSource); ok {
+		return s.DurationWarner()
+	}
+	return &fallback
+}
+
+// WarnIfShort logs d if it is [Doubtful]. setting must be a constant.
+func (w *Warner) WarnIfShort(setting string, d time.Duration) {
+	if !Doubtful(d) {
+		return
+	}
+	if _, logged := w.logged.LoadOrStore(setting, true); !logged {
+		cmp.Or(w.Log, slog.Default()).Warn("a duration is below 1 ms and is used as given: check its unit, because a number without one is nanoseconds", "setting", setting, "value", d)
+	}
+}
+
+// WarnIfShortButNotNone is WarnIfShort for a setting that takes time.Nanosecond for no time at all.
+func (w *Warner) WarnIfShortButNotNone(setting string, d time.Duration) {
+	if d != time.Nanosecond {
+		w.WarnIfShort(setting, d)
+	}
+}

@@ -1,0 +1,180 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Programs rely on a limit of one for mutual exclusion, so it also holds while a handler hangs. A
+// serial pool gets no extra worker, and a task keeps its claim under a Concurrency of one. Such
+// a handler blocks other tasks until it returns, which the log and the metrics show.
+
+// Gate keeps the other workers of a serial batch pool from taking tasks while its batch hangs.
+type Gate struct{ state atomic.Pointer[gateState] }
+
+type gateState struct{ shut, reopened chan struct{} }
+
+// NewGate returns an open gate.
+func NewGate() *Gate {
+	g := &Gate{}
+	g.state.Store(&gateState{make(chan struct{}), make(chan struct{})})
+	return g
+}
+
+// Shut returns a channel that is closed if the gate is shut, or else when it is next shut. It is nil
+// for a nil gate.
+func (g *Gate) Shut() <-chan struct{} {
+	if g == nil {
+		return nil
+	}
+	return g.state.Load().shut
+}
+
+func (g *Gate) isShut() bool {
+	select {
+	case <-g.Shut():
+		return true
+	default:
+		return false
+	}
+}
+
+// set shuts an open gate, or opens a shut one. Executor.mu is held.
+func (g *Gate) set(shut bool) {
+	switch {
+	case g == nil:
+	case shut:
+		close(g.state.Load().shut)
+	default:
+		close(g.state.Swap(&gateState{make(chan struct{}), make(chan struct{})}).reopened)
+	}
+}
+
+// waitAtGate reports whether the pool's gate was shut. In that case it has put back the worker's
+// jobs, and waited until the gate opened or the pool stopped.
+func (w *worker) waitAtGate(j *Job) bool {
+	x, state := w.executor, w.pool.gate.state.Load()
+	select {
+	case <-state.shut:
+	default:
+		return false
+	}
+	w.clockOut()
+	for ok := true; ok; j, ok = w.ring.Shift() {
+		x.inbox.push(j)
+	}
+	w.stock(false)
+	x.wake()
+	x.watch()
+	select {
+	case <-state.reopened:
+	case <-w.pool.stopping:
+	}
+	return true
+}
+
+// countHung adds n to the hung workers of a serial pool, which is blocked while it has any.
+// Executor.mu is held.
+func (p *pool) countHung(n int) {
+	x, was := p.executor, p.hung > 0
+	p.hung += n
+	switch blocked := p.hung > 0; {
+	case blocked && !was:
+		x.Metrics.CountBlocking(1)
+		p.gate.set(true)
+	case was && !blocked:
+		x.Metrics.CountBlocking(-1)
+		p.gate.set(false)
+	}
+	gated := 0
+	if p.hung > 0 && !p.stopped() { // the workers of a stopped pool have left the crew
+		gated = p.size - p.hung
+	}
+	x.gated.Add(int32(gated - p.gated))
+	p.gated = gated
+}
+
+// holdOnlySlot waits while a hung durable job has the only slot of its queue. It reports
+// whether the handler still runs and may be given up. running ends when the handler has returned.
+func (x *Executor) holdOnlySlot(running context.Context, j *Job) bool {
+	for {
+		only, err := x.limitedToOne(running)
+		if !x.noteOnlySlot(j, only) || running.Err() != nil {
+			return false
+		}
+		if err == nil && !only {
+			return true
+		}
+		// The limit is read again, so that an operator can free the queue by raising it.
+		select {
+		case <-time.After(x.Options.Lease):
+		case <-running.Done():
+			return false
+		case <-x.env.Ctx.Done():
+			return false
+		}
+	}
+}
+
+// limitedToOne reports whether a concurrency limit of one is in force. It asks the cluster, because
+// another process or an operator may have set the limit. Without an answer, the node's own
+// configuration stands in.
+func (x *Executor) limitedToOne(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.Options.Lease)
+	defer cancel()
+	read := x.Source.Stats
+	if s, ok := x.Source.(interface {
+		Counts(ctx context.Context) (queuetype.Stats, error)
+	}); ok {
+		read = s.Counts
+	}
+	stats, err := read(ctx)
+	if err != nil {
+		stats.Settings = x.Options.Settings
+	}
+	if errors.Is(err, consensus.ErrDenied) { // asking again would not help
+		err = nil
+	}
+	return stats.Settings.Concurrency == 1, err
+}
+
+// noteOnlySlot records whether a hung job has the only slot. It reports false if the job is not
+// hung any more, or the node has lost its claim.
+func (x *Executor) noteOnlySlot(j *Job, only bool) (claimed bool) {
+	x.mu.Lock()
+	began := false
+	for _, h := range x.hung[j.ID] {
+		if h.job == j && !h.released {
+			claimed, began = true, x.setOnlySlot(h, only)
+		}
+	}
+	x.mu.Unlock()
+	if began {
+		x.logBlocking(j, "Concurrency is 1")
+	}
+	return claimed
+}
+
+// setOnlySlot counts a hung handler as blocking, or stops doing so, and reports whether it has just
+// begun to count. A handler of a serial pool counts already. x.mu is held.
+func (x *Executor) setOnlySlot(h *hang, only bool) bool {
+	if h.serial || h.onlySlot == only {
+		return false
+	}
+	if h.onlySlot = only; only {
+		x.Metrics.CountBlocking(1)
+	} else {
+		x.Metrics.CountBlocking(-1)
+	}
+	return only
+}
+
+func (x *Executor) logBlocking(j *Job, limit string) {
+	x.blocking.tell(x.env, x.Name, j, "a hung handler blocks its queue: it ignores the end of its ctx; restart this node if it does not return",
+		"it has not returned within "+x.Options.Lease.String(), "limit", limit)
+}
