@@ -78,18 +78,18 @@ func (f *layeredFeatures) check(t *testing.T, n *node.Node) {
 	require.Equal(t, "a", run.State)
 }
 
-// finish completes the work that was left.
+// finish completes the work that was left, in a new cluster that has restored the state.
 func (f *layeredFeatures) finish(t *testing.T, n *node.Node) {
 	latch := n.Latch("latch", 2)
 	require.NoError(t, latch.CountDown(limited(t)))
 	require.NoError(t, latch.Wait(limited(t)))
 
+	// To the new cluster the branch is foreign, so recovery must leave it to an operator.
 	db := &lockedDatabase{}
 	db.branch.Store(&f.branch)
 	db.writable.Store(true)
-	committed := &committingDatabase{lockedDatabase: db, t: t}
-	runDuring(t, agedCoordinator(t, n, committed).Run, func() {
-		require.Eventually(t, func() bool { return db.branch.Load() == nil }, time.Minute, time.Second, "the branch stays prepared")
+	runDuring(t, agedCoordinator(t, n, db).Run, func() {
+		require.Never(t, func() bool { return db.branch.Load() == nil }, 10*time.Second, time.Second)
 	})
 
 	s := agedSaga(t, n, func(context.Context) error { return nil })
@@ -98,17 +98,6 @@ func (f *layeredFeatures) finish(t *testing.T, n *node.Node) {
 		require.NoError(t, err)
 		require.Equal(t, "ab", run.State)
 	})
-}
-
-// committingDatabase fails the test if its branch is rolled back.
-type committingDatabase struct {
-	*lockedDatabase
-	t *testing.T
-}
-
-func (d *committingDatabase) Rollback(ctx context.Context, id twophase.ID) error {
-	d.t.Errorf("the branch %s of a committed transaction is rolled back", id)
-	return d.lockedDatabase.Rollback(ctx, id)
 }
 
 func agedCoordinator(t *testing.T, n *node.Node, db twophase.Participant) *twophase.Coordinator {

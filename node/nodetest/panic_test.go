@@ -42,7 +42,7 @@ func TestTheDataOutlivesACommandThatPanicsOnEveryReplica(t *testing.T) {
 			require.Equal(t, http.StatusServiceUnavailable, page.Code)
 			require.Regexp(t, `a bug in clatter .* log entry \d+ \(txn\).* a restart will not help.* see node.Recover`, page.Body.String())
 		}
-		require.Regexp(t, `index=\d+ operation=txn .*stack="machine.panicAtMarker`, log.String())
+		require.Regexp(t, `index=\d+ operation=txn .*stack="bugtest.init`, log.String())
 		require.NotContains(t, log.String(), marker)
 		require.NotContains(t, log.String(), "disk")
 		c.Crash(0, 1, 2)

@@ -70,7 +70,7 @@ func TestAReadThatPanicsFailsAlone(t *testing.T) {
 		require.Equal(t, current, stale.Result)
 
 		require.NoError(t, n.Put(ctx, "k", "v"))
-		require.Equal(t, 1, log.Count("machine.panicAtMarker"))
+		require.Equal(t, 1, log.Count("bugtest.init"))
 		require.NotContains(t, log.String(), panicMarker)
 	})
 }

@@ -23,5 +23,5 @@ func TestRecoverSaysWhatItLeavesOutAfterAPanic(t *testing.T) {
 	cmd.SetContext(t.Context())
 	require.NoError(t, cmd.RunE(cmd, []string{c.agents[0].dir, filepath.Join(t.TempDir(), "backup")}))
 	require.Contains(t, stdout.String(), "saved")
-	require.Regexp(t, `(?s)log entry \d+ \(txn\).*leaves out entries \d+ to \d+ \(commands: .*1 txn.*machine.panicAtMarker`, stderr.String())
+	require.Regexp(t, `(?s)log entry \d+ \(txn\).*leaves out entries \d+ to \d+ \(commands: .*1 txn.*bugtest.init`, stderr.String())
 }
