@@ -69,6 +69,8 @@
 //     later one says at least as much. Rejections are not merged.
 //   - A queued append of an earlier term: The sender no longer leads in that term. The next leader
 //     sends what the follower lacks.
+//   - The answer to such an append, if its sender leads again: It acknowledges index 0, which says
+//     nothing. The follower also answers the probes of the present term.
 //   - A pre-vote from a higher ID with an equal log, within two ticks of the node's own: The other node
 //     grants this node's pre-vote, so the vote does not split. If this node cannot win, it grants the
 //     other's next one.

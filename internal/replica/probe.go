@@ -32,6 +32,13 @@ func (p unanswered) settle(m *raftpb.Message) {
 	}
 }
 
+// answersEarlierTerm reports whether a MsgAppResp only tells this leader a term that it knows. A follower
+// answers a late append of an earlier term with the present term and index 0. If the same node leads again,
+// Raft takes that for an acknowledgement, and sends the follower the whole log or a snapshot.
+func (r *Replica) answersEarlierTerm(m *raftpb.Message) bool {
+	return m.GetIndex() == 0 && m.GetTerm() == r.raw.BasicStatus().GetTerm() && r.unanswered[m.GetFrom()] != positionOf(m)
+}
+
 // keepMembers forgets the followers that have left the group.
 func (p unanswered) keepMembers(conf *raftpb.ConfState) {
 	members := slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners())

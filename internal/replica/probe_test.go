@@ -82,3 +82,22 @@ func TestEntriesWaitForTheAnswerToAnEmptyProbe(t *testing.T) {
 	deliver()
 	require.Equal(t, 1, copies[leader.m.Applied()])
 }
+
+func TestTheAnswerToAnAppendOfAnEarlierTermDoesNotRestartReplication(t *testing.T) {
+	c := newCluster(t, 3)
+	leader := c.elect(1)
+	leader.open("a", 60_000*ms)
+	c.pass(100 * ms)
+	has := c.nodes[3].m.Applied()
+	copies, deliver := c.delayAppends(3)
+	leader.open("b", 60_000*ms)
+	for _, next := range []uint64{2, 1} {
+		c.nodes[3-next].Transfer(next)
+		c.settle()
+	}
+	require.True(t, leader.Serving())
+	c.pass(100 * ms)
+	deliver()
+	require.Zero(t, copies[has], "the follower is sent an entry that it has")
+	require.Greater(t, leader.Status().Progress[3].Next, has)
+}

@@ -251,6 +251,9 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 	case raftpb.MsgStorageApplyResp:
 		return r.stepApplied(m)
 	case raftpb.MsgAppResp:
+		if r.answersEarlierTerm(m) {
+			return nil
+		}
 		r.unanswered.settle(m)
 	case raftpb.MsgSnap:
 		m = r.readdress(m)

@@ -79,6 +79,12 @@ var bugs = []bug{
 		test: voter + "TestOnlyAppendsOfEarlierTermsAreOutdated",
 	},
 	{
+		name: "the answer to an append of an earlier term counts as an acknowledgement",
+		rows: []string{"The answer to an append of an earlier term"},
+		file: replica + "replica.go", find: "r.answersEarlierTerm(m)", with: "!BUG && $0",
+		test: replica + "TestTheAnswerToAnAppendOfAnEarlierTermDoesNotRestartReplication",
+	},
+	{
 		name: "a follower read skips the term check",
 		rows: []string{"A follower's read request", "MsgReadIndexResp without"},
 		file: replica + "read.go", find: "ask.GetLogTerm() != r.term", with: "!BUG && $0",
