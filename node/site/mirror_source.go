@@ -104,7 +104,7 @@ func (e *evidence) continues(c *cursor, rev kv.Rev) bool {
 // admit returns nil if the mirror may make the copy equal to the state that it has compared.
 func (m *mirror) admit(ctx context.Context, d *difference) error {
 	c, source := m.cursor.Load(), sourceID{m.remote.client.Genesis(), incarnationOf(d.rev)}
-	if c.Genesis == 0 || c.Rev != 0 && source == (sourceID{c.Genesis, incarnationOf(c.Rev)}) {
+	if c.Genesis == 0 {
 		return nil
 	}
 	if c.Genesis == source.Genesis {
@@ -113,9 +113,12 @@ func (m *mirror) admit(ctx context.Context, d *difference) error {
 			return err
 		}
 		// Without terms, a copy that was never complete cannot tell a restore from an interruption.
-		if known := c.Term != 0 && term != 0; known && term < c.Term+reformedTerms || !known && c.Rev == 0 {
+		// With them the incarnation is no evidence: a source that re-forms empty may take the same one again.
+		unchanged := c.Rev == 0 || source.Incarnation == incarnationOf(c.Rev)
+		if known := c.Term != 0 && term != 0; known && term < c.Term+reformedTerms || !known && unchanged {
 			return nil
 		}
+		d.term = term // the cached one may be from before the re-forming
 	}
 	asked, err := m.askedToFollow(ctx)
 	if err != nil {

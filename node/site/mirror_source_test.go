@@ -224,3 +224,23 @@ func TestAMirrorFollowsAReformedSourceOnlyIfItsStateSurvived(t *testing.T) {
 		})
 	}
 }
+
+// An empty state takes its incarnation from the clock, so within one hour it gets the same one again.
+func TestAMirrorKeepsItsCopyWhenItsSourceContinuesEmptyInTheSameIncarnation(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		time.Sleep(time.Until(time.Date(2030, time.January, 1, 0, 10, 0, 0, time.UTC)))
+		m := newMirrored(t, f, 3, nodetest.Configure(func(_ int, c *node.Config) { c.Dir, c.TokensFromClock = "", true }))
+		kept := m.copied()
+		m.nyc.Crash(0, 1)
+		restarted := make(chan struct{})
+		go func() { defer close(restarted); m.nyc.Restart(0, 1) }()
+		time.Sleep(4 * time.Second)
+		m.nyc.Crash(2)
+		m.nyc.Restart(2)
+		<-restarted
+		time.Sleep(90 * time.Second)
+		m.requireRefuses(kept)
+	})
+}
