@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -18,7 +19,8 @@ import (
 type Destination struct {
 	Version int // its cluster version
 
-	// HoldersMayRun keeps every held name taken. Otherwise only those with a lock delay are.
+	// HoldersMayRun keeps every held lock and election taken. Otherwise only names with a lock delay are.
+	// It leaves out semaphores, because one permit would block all the others.
 	HoldersMayRun bool
 
 	// Elapsed is how long ago, at least, the cluster of the backup renewed its last session.
@@ -79,7 +81,7 @@ func (m *Machine) delaysFor(to Destination) (kept []takenName) {
 	}
 	elapsed := uint64(max(to.Elapsed, 0))
 	for n := range m.taken() {
-		if total := table.Later(n.lease, n.delay); total > elapsed && (n.delay > 0 || to.HoldersMayRun) {
+		if total := table.Later(n.lease, n.delay); total > elapsed && (n.delay > 0 || to.HoldersMayRun && n.lock.space != command.SpaceSemaphore) {
 			kept = append(kept, takenName{lock: n.lock, delay: total - elapsed})
 		}
 	}

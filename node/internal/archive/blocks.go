@@ -1,6 +1,9 @@
 package archive
 
-import "io"
+import (
+	"io"
+	"net"
+)
 
 const blockBytes = 256 << 10
 
@@ -36,3 +39,11 @@ func (b *blocks) ReadAt(p []byte, offset int64) (n int, err error) {
 
 // reader can seek, which lets a store's client repeat an upload.
 func (b *blocks) reader() *io.SectionReader { return io.NewSectionReader(b, 0, b.size) }
+
+// drain returns a reader that drops each block once it is read, so that a backup and its decoded state
+// are not in memory together. b is empty afterwards.
+func (b *blocks) drain() io.Reader {
+	parts := net.Buffers(b.parts)
+	*b = blocks{}
+	return &parts
+}

@@ -62,3 +62,16 @@ func TestALeaseThatEndedLongAgoDelaysNothing(t *testing.T) {
 		require.NoError(f, err)
 	})
 }
+
+func TestOnePermitWithALongLeaseDoesNotBlockItsSemaphoreInTheNextCluster(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		voter, cfg := f.single(), f.cfg
+		cfg.NonVoter = true
+		_, err := f.join(voter, cfg).Semaphore("db", 100).Acquire(f.Context(), 1, lock.WithTTL(time.Hour))
+		require.NoError(f, err)
+		f.leave(voter)
+		_, err = f.single().Semaphore("db", 100).Acquire(f.within(time.Minute), 1)
+		require.NoError(f, err)
+		require.Contains(f, f.log.String(), "permits of semaphores are freed early")
+	})
+}

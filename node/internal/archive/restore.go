@@ -67,13 +67,17 @@ const maxHolderWait = 70 * time.Second
 
 // awaitHolders waits until the leases in m have run out, up to maxHolderWait, and reports whether ctx is
 // still alive. The holders may have outlived the voters, and may have taken further locks after the backup.
-// Lock delays and longer leases keep only their own names taken. A cluster that is too old for that waits
-// for the short lock delays too, and frees the other names early.
+// Lock delays and longer leases keep only their own names taken; see [machine.Destination]. A cluster that
+// is too old for that waits for the short lock delays too, and frees the other names early.
 func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to machine.Destination, stopped time.Time) bool {
 	leases := m.HolderLeases(!to.KeepsDelays())
 	short, _ := slices.BinarySearch(leases, maxHolderWait+1)
-	if !to.KeepsDelays() && short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
-		a.cfg.Logger.Warn("backups: below cluster version 4, locks with long leases or lock delays are freed early; only fencing protects against holders that still run",
+	if short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
+		effect := "below cluster version 4, they are freed early"
+		if to.KeepsDelays() {
+			effect = "locks and elections stay taken until those end, but permits of semaphores are freed early"
+		}
+		a.cfg.Logger.Warn("backups: the backup has holds with long leases: "+effect+"; only fencing protects against a holder that outlives its hold",
 			"longest_lease", slices.Max(leases))
 	}
 	if short == 0 {

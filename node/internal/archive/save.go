@@ -103,10 +103,13 @@ func (a *Archiver) rescue(ctx context.Context) (saved, error) {
 
 // prune deletes what this cluster's newest backup has made unnecessary. c may be from before that backup.
 func (a *Archiver) prune(ctx context.Context, c catalog, keep backup.Retention) {
-	newest := a.known().newest
+	newest, verified := a.known().newest, a.known().verified
 	older := slices.DeleteFunc(c.backups, func(f file) bool { return f.name >= newest.name })
 	claims := slices.DeleteFunc(c.claims, func(f file) bool { return f.generation >= newest.generation })
 	for _, f := range append(expired(append([]file{newest}, older...), keep), claims...) {
+		if f.name == verified.name { // the later ones may turn out to be undecodable
+			continue
+		}
 		if err := a.folder.delete(ctx, f.name); err != nil {
 			// This does not fail the attempt: a retry would take another backup, and fill the store faster.
 			a.cfg.Logger.Warn("backups: an expired file was not deleted", "err", display.Error(err))

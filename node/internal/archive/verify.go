@@ -23,6 +23,7 @@ type saved struct {
 }
 
 // verify decodes a backup as a restore would, unless this process has decoded one within verifyEvery.
+// It uses up b.data.
 //
 // A backup that fails is kept, because its bytes may be whole and readable by a corrected build. It
 // replaces the previous one that failed, so that the store does not fill up while nothing is pruned.
@@ -31,7 +32,7 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 	if b.data == nil || before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
 		return nil
 	}
-	plain, err := Decrypt(contextReader{ctx, b.data.reader()}, a.cfg.Keys)
+	plain, err := Decrypt(contextReader{ctx, b.data.drain()}, a.cfg.Keys)
 	if err == nil {
 		_, err = a.cfg.Load(plain)
 	}

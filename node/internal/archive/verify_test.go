@@ -110,3 +110,16 @@ func TestANodeDecodesItsEncryptedBackups(t *testing.T) {
 		require.Contains(f, f.store.backups(), f.status(n).Verified)
 	})
 }
+
+func TestTheLastVerifiedBackupIsNotPruned(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		var build faultyBuild
+		a := build.start(f)
+		defer a.Close()
+		time.Sleep(time.Second)
+		build.broken.Store(true)
+		time.Sleep(65 * time.Minute)
+		require.NotEmpty(f, a.Status().Undecodable)
+		require.Contains(f, f.store.backups(), a.Status().Verified)
+	})
+}
