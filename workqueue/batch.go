@@ -46,7 +46,7 @@ func (t *BatchTask[T]) Context() context.Context { return t.ctx }
 
 // HandleBatch is [Queue.Handle] for a handler that takes several tasks at once. A batch starts when it
 // has b.Size tasks or its first task has waited for b.Wait. w.N batches run at a time; the default
-// is 1, and w.N times b.Size is at most 65 536. With 1, no batch starts while another hangs; see [Workers].
+// is 1, and w.N times b.Size is at most 65 536. If it is set to 1, no batch starts while another hangs; see [Workers].
 //
 // Attempts, results, middleware, hooks, metrics, Concurrency and Rate all apply to single tasks. A task
 // counts as running while it waits for its batch. When ctx ends or the node leaves, such tasks are
@@ -54,6 +54,7 @@ func (t *BatchTask[T]) Context() context.Context { return t.ctx }
 func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, w Workers) error {
 	def(&b.Size, 100)
 	def(&b.Wait, 100*time.Millisecond)
+	serial := w.N == 1
 	def(&w.N, 1)
 	w = w.withDefaults()
 	if err := cmp.Or(q.engine.checkWorker(), w.check(), b.check(w.N)); err != nil {
@@ -67,14 +68,14 @@ func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, 
 		Batch: b, queue: q, handler: h,
 		arrivals: make(chan *member[T]), slots: make(chan struct{}, w.N), stopped: make(chan struct{}),
 	}
-	if w.N == 1 {
+	if serial {
 		c.gate = executor.NewGate()
 	}
 	served := make(chan struct{})
 	defer c.work.Wait()
 	defer close(served)
 	c.work.Go(func() { c.collect(served) })
-	return q.serve(ctx, c.join, w.Use, executor.PoolOptions{N: w.N * b.Size, Drain: w.Drain, Batch: true, Stopped: c.stopped, Serial: w.N == 1, Gate: c.gate})
+	return q.serve(ctx, c.join, w.Use, executor.PoolOptions{N: w.N * b.Size, Drain: w.Drain, Batch: true, Stopped: c.stopped, Serial: serial, Gate: c.gate})
 }
 
 func (b Batch) check(workers int) error {

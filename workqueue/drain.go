@@ -63,7 +63,7 @@ func (e *Engine) HandBack(ctx context.Context) error {
 	claimed := map[string]bool{}
 	for _, q := range queues {
 		x := q.executor
-		running, postponed := x.PostponeRunning()
+		running, postponed := x.PostponeRunning(ctx)
 		if running > 0 {
 			e.abandoned.Store(true)
 			errs = append(errs, fmt.Errorf("handlers of queue %q are still running (%d)", x.Name, running))

@@ -183,3 +183,20 @@ func TestAnOnlyAttemptIsNotRepeatedAfterAnOverload(t *testing.T) {
 		require.EqualValues(t, len(ways)+2, calls.Load())
 	})
 }
+
+func TestLeaveKeepsTheConcurrencyThatAnotherProcessHasSet(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, h, healthy := nodetest.New(t, 3), newHanger(t), newHanger(t)
+		defer h.release()
+		healthy.release()
+		producer := leaveQueue(t, c.Node(0), "jobs", workqueue.Config{Concurrency: 1})
+		submitTen(t, producer)
+		go h.serve(leaveQueue(t, c.Node(1), "jobs", workqueue.Config{}), false, 4)
+		time.Sleep(time.Second)
+		go healthy.serve(producer, false, 4)
+		require.ErrorContains(t, c.Node(1).Leave(leaveBudget(t, 20*time.Second)), "still running")
+		time.Sleep(time.Second)
+		require.Zero(t, healthy.calls.Load(), "tasks started before the lease of the running one could have ended")
+	})
+}

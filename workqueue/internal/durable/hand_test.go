@@ -159,3 +159,14 @@ func TestWhoWaitsKeepsFewResultsOfOthers(t *testing.T) {
 	}
 	require.Len(t, a.recent, maxRecent)
 }
+
+// The read of the claims may be answered before an assignment, and arrive after it.
+func TestAnOldReadOfTheClaimsDoesNotBringBackAWishThatWasMet(t *testing.T) {
+	e := testEngine(t)
+	d := &Queue{Executor: executor.New(e.Env, "jobs", executor.Options{}), engine: e}
+	h := newHand(d, quietSession{ctx: t.Context()}, 1)
+	h.hunger, h.wish = 1, 1
+	h.assigned(command.Assignment{Want: 0, Total: 4})
+	h.compare(command.Assignment{Want: 1, Total: 3}, nil)
+	require.Zero(t, h.hunger)
+}

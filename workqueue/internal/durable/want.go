@@ -189,7 +189,9 @@ func (h *hand) check() {
 // nothing.
 func (h *hand) compare(a command.Assignment, before map[command.Token]struct{}) {
 	h.mu.Lock()
-	h.hear(&a)
+	if a.Total >= h.total { // or a later assignment has overtaken the answer
+		h.hear(&a)
+	}
 	listed := make(map[command.Token]struct{}, len(a.Tasks))
 	var gone []*claim
 	for i := range a.Tasks {

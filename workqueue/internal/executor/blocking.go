@@ -103,7 +103,8 @@ func (p *pool) countHung(n int) {
 // whether the handler still runs and may be given up. running ends when the handler has returned.
 func (x *Executor) holdOnlySlot(running context.Context, j *Job) bool {
 	for {
-		only, err := x.limitedToOne(running)
+		limit, err := x.concurrencyInForce(running)
+		only := limit == 1
 		if !x.noteOnlySlot(j, only) || running.Err() != nil {
 			return false
 		}
@@ -121,10 +122,10 @@ func (x *Executor) holdOnlySlot(running context.Context, j *Job) bool {
 	}
 }
 
-// limitedToOne reports whether a concurrency limit of one is in force. It asks the cluster, because
+// concurrencyInForce returns the queue's concurrency limit, or 0. It asks the cluster, because
 // another process or an operator may have set the limit. Without an answer, the node's own
 // configuration stands in.
-func (x *Executor) limitedToOne(ctx context.Context) (bool, error) {
+func (x *Executor) concurrencyInForce(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.Options.Lease)
 	defer cancel()
 	read := x.Source.Stats
@@ -140,7 +141,7 @@ func (x *Executor) limitedToOne(ctx context.Context) (bool, error) {
 	if errors.Is(err, consensus.ErrDenied) { // asking again would not help
 		err = nil
 	}
-	return stats.Settings.Concurrency == 1, err
+	return stats.Settings.Concurrency, err
 }
 
 // noteOnlySlot records whether a hung job has the only slot. It reports false if the job is not

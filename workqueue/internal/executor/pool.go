@@ -247,20 +247,31 @@ func (w *worker) attempt(ctx context.Context, j *Job) bool {
 // is postponed. With a longer one the restart of the node frees the task much sooner.
 const longestPostponement = time.Minute
 
+// settingsPatience limits the read of a queue's settings while the node leaves.
+const settingsPatience = time.Second
+
 // PostponeRunning hands back the tasks of handlers that still run, with a delay of one Lease. Such a
 // task starts again no sooner than if its claim had expired, and is not charged with a lost worker.
-func (x *Executor) PostponeRunning() (running, postponed int) {
+func (x *Executor) PostponeRunning(ctx context.Context) (running, postponed int) {
 	x.mu.Lock()
 	staff := slices.Clone(x.staff)
 	x.mu.Unlock()
 	// A task that is handed back gives up its place in Concurrency at once.
-	postpone := !x.Options.AtMostOnce && x.Options.Concurrency == 0 && x.Options.Lease <= longestPostponement
+	mayPostpone := sync.OnceValue(func() bool {
+		if x.Options.AtMostOnce || x.Options.Concurrency != 0 || x.Options.Lease > longestPostponement {
+			return false
+		}
+		ctx, cancel := context.WithTimeout(ctx, settingsPatience)
+		defer cancel()
+		limit, _ := x.concurrencyInForce(ctx) // it falls back to the node's own setting
+		return limit == 0
+	})
 	for _, w := range staff {
 		j := w.current.Load()
 		if j == nil || w.began.Load() == 0 {
 			continue
 		}
-		if running++; postpone {
+		if running++; mayPostpone() {
 			postponed++
 			x.Source.End(j, Interrupted(x.Options.Lease+x.Options.Lease/10))
 		}
