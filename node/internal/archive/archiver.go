@@ -201,7 +201,7 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 		// A full store needs room first. Its newest backup may be incomplete, so a second one stays.
 		if keep := a.cfg.Keep; ctx.Err() == nil && errors.As(err, new(writeError)) && a.known().undecodable.name == "" {
 			keep.Last = max(keep.Last, 2)
-			a.prune(ctx, c, keep)
+			a.prune(ctx, c, keep, file{})
 		}
 		return err
 	}
@@ -211,7 +211,7 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 	if err := a.verify(ctx, b); err != nil { // the older backups may be the only readable ones
 		return err
 	}
-	a.prune(ctx, c, a.cfg.Keep)
+	a.prune(ctx, c, a.cfg.Keep, a.known().verified) // the later ones may turn out to be undecodable
 	return nil
 }
 

@@ -307,8 +307,8 @@ func TestOldBackupsAreThinnedAndOtherFilesStay(t *testing.T) {
 		n := f.single()
 		time.Sleep(4500 * time.Millisecond)
 		f.crash(n)
-		require.Len(f, f.store.backups(), 3)
-		require.Len(f, f.store.objects, 4, "one claim is left")
+		require.Len(f, f.store.backups(), 4, "the last two, the verified one and the user's")
+		require.Len(f, f.store.objects, 5, "one claim is left")
 	})
 }
 

@@ -101,13 +101,14 @@ func (a *Archiver) rescue(ctx context.Context) (saved, error) {
 	return b, err
 }
 
-// prune deletes what this cluster's newest backup has made unnecessary. c may be from before that backup.
-func (a *Archiver) prune(ctx context.Context, c catalog, keep backup.Retention) {
-	newest, verified := a.known().newest, a.known().verified
+// prune deletes what this cluster's newest backup has made unnecessary, except spared. c may be from before
+// that backup.
+func (a *Archiver) prune(ctx context.Context, c catalog, keep backup.Retention, spared file) {
+	newest := a.known().newest
 	older := slices.DeleteFunc(c.backups, func(f file) bool { return f.name >= newest.name })
 	claims := slices.DeleteFunc(c.claims, func(f file) bool { return f.generation >= newest.generation })
 	for _, f := range append(expired(append([]file{newest}, older...), keep), claims...) {
-		if f.name == verified.name { // the later ones may turn out to be undecodable
+		if f.name == spared.name {
 			continue
 		}
 		if err := a.folder.delete(ctx, f.name); err != nil {
