@@ -199,7 +199,7 @@ func codes(f *ast.SelectorExpr) bool {
 	switch name := f.Sel.Name; types.ExprString(f.X) {
 	case "k", "c":
 		return slices.Contains([]string{"Uint64", "Int64", "Uint32", "Uint8", "Bool", "Bytes", "String", "ClusterTime", "RealTime", "Count"}, name) ||
-			strings.HasSuffix(name, "Element") && name != "EndElement"
+			strings.HasSuffix(name, "Element")
 	case "codec":
 		return slices.Contains([]string{"List", "Uint64s", "Strings", "Optional"}, name)
 	default:

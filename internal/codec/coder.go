@@ -38,25 +38,27 @@ type Coder struct {
 	Version uint8       // the cluster version whose fields are coded; 0 codes every field of this build
 	View    *View       // writing: the view that is being made or encoded; nil for all else
 
-	thirdRelease bool    // see ThirdReleaseElement
-	buf          []byte  // writing: what is written so far; reading: what is at hand
-	stream       *stream // reading: what follows buf; nil if buf is all
-	carried      string  // the last carry that was coded in full
+	// Only this package may use these two, and the methods Need and Cut; see the package comment.
+	Buf    []byte  // writing: what is written so far; reading: what is at hand
+	Stream *Stream // reading: what follows Buf; nil if Buf is all
+
+	thirdRelease bool   // see ThirdReleaseElement
+	carried      string // the last carry that was coded in full
 
 	observer Observer // see Observe
 }
 
 // Writer returns a coder that appends the fields of a cluster version to b. The zero Coder writes too.
-func Writer(b []byte, version uint8) Coder { return Coder{buf: b, Version: version} }
+func Writer(b []byte, version uint8) Coder { return Coder{Buf: b, Version: version} }
 
 // Reader returns a coder that reads the fields of a cluster version from b.
-func Reader(b []byte, version uint8) Coder { return Coder{buf: b, Reading: true, Version: version} }
+func Reader(b []byte, version uint8) Coder { return Coder{Buf: b, Reading: true, Version: version} }
 
 // Written returns what a writer has written.
-func (c *Coder) Written() []byte { return c.buf }
+func (c *Coder) Written() []byte { return c.Buf }
 
 // Truncate takes back all but the first n bytes that were written.
-func (c *Coder) Truncate(n int) { c.buf = c.buf[:n] }
+func (c *Coder) Truncate(n int) { c.Buf = c.Buf[:n] }
 
 // Has reports whether the fields that cluster version v added are coded.
 func (c *Coder) Has(v uint8) bool { return c.Version == 0 || c.Version >= v }
@@ -68,7 +70,7 @@ func (c *Coder) Fail(what string) {
 		// The text is the body of an Invalid answer, which is hashed.
 		c.Err = fmt.Errorf("machine: malformed message: %s", what)
 	}
-	c.buf, c.stream = nil, nil
+	c.Buf, c.Stream = nil, nil
 }
 
 // Uint64 codes an unsigned integer, seven bits to a byte. At the end of a message it reads
@@ -79,29 +81,29 @@ func (c *Coder) Uint64(v *uint64) {
 		x := *v
 		c.observe(x)
 		for ; x >= 1<<7; x >>= 7 {
-			c.buf = append(c.buf, byte(x)|1<<7)
+			c.Buf = append(c.Buf, byte(x)|1<<7)
 		}
-		c.buf = append(c.buf, byte(x))
+		c.Buf = append(c.Buf, byte(x))
 		return
 	}
-	if c.stream != nil && len(c.buf) < binary.MaxVarintLen64 {
-		c.need(binary.MaxVarintLen64)
+	if c.Stream != nil && len(c.Buf) < binary.MaxVarintLen64 {
+		c.Need(binary.MaxVarintLen64)
 	}
-	if len(c.buf) == 0 {
+	if len(c.Buf) == 0 {
 		*v = 0
 		return
 	}
-	if first := c.buf[0]; first < 1<<7 {
+	if first := c.Buf[0]; first < 1<<7 {
 		*v = uint64(first)
-		c.buf = c.buf[1:]
+		c.Buf = c.Buf[1:]
 		return
 	}
-	x, n := binary.Uvarint(c.buf)
+	x, n := binary.Uvarint(c.Buf)
 	if n <= 0 {
 		c.Fail("integer")
 		return
 	}
-	*v, c.buf = x, c.buf[n:]
+	*v, c.Buf = x, c.Buf[n:]
 }
 
 // Int64 codes a signed integer.
@@ -157,17 +159,17 @@ func (c *Coder) Bytes(v *[]byte) {
 	n := uint64(len(*v))
 	c.Uint64(&n)
 	if !c.Reading {
-		c.buf = append(c.buf, *v...)
+		c.Buf = append(c.Buf, *v...)
 		return
 	}
-	if n > uint64(len(c.buf)) && n <= c.Remaining() {
-		c.need(n)
+	if n > uint64(len(c.Buf)) && n <= c.Remaining() {
+		c.Need(n)
 	}
-	if n > uint64(len(c.buf)) {
+	if n > uint64(len(c.Buf)) {
 		c.Fail("length beyond the message")
 		return
 	}
-	*v, c.buf = c.buf[:n:n], c.buf[n:]
+	*v, c.Buf = c.Buf[:n:n], c.Buf[n:]
 	if n == 0 {
 		*v = nil
 	}
@@ -177,8 +179,8 @@ func (c *Coder) Bytes(v *[]byte) {
 func (c *Coder) String(v *string) {
 	if !c.Reading {
 		c.observe(uint64(len(*v)))
-		c.buf = binary.AppendUvarint(c.buf, uint64(len(*v)))
-		c.buf = append(c.buf, *v...)
+		c.Buf = binary.AppendUvarint(c.Buf, uint64(len(*v)))
+		c.Buf = append(c.Buf, *v...)
 		return
 	}
 	var raw []byte
@@ -241,44 +243,44 @@ func (c *Coder) Element(e interface{ Fields(*Coder) }) {
 	if !c.Reading {
 		at := c.BeginElement()
 		e.Fields(c)
-		c.EndElement(at)
+		c.PrefixLength(at)
 		return
 	}
 	var one []byte
 	c.Bytes(&one)
-	rest, more := c.buf, c.stream
-	c.buf, c.stream = one, nil // an element cannot read on into the next
+	rest, more := c.Buf, c.Stream
+	c.Buf, c.Stream = one, nil // an element cannot read on into the next
 	if e.Fields(c); c.Err == nil {
-		c.buf, c.stream = rest, more
+		c.Buf, c.Stream = rest, more
 	}
 }
 
 // NextElement returns a reader of the next element. Its errors are its own.
 func (c *Coder) NextElement() Coder {
 	one := Coder{Reading: true, Shift: c.Shift, Version: c.Version}
-	c.Bytes(&one.buf)
+	c.Bytes(&one.Buf)
 	return one
 }
 
-// BeginElement starts to write an element, and returns the position to pass to [Coder.EndElement].
+// BeginElement starts to write an element, and returns the position to pass to [Coder.PrefixLength].
 func (c *Coder) BeginElement() (at int) {
-	c.buf = append(c.buf, 0)
-	return len(c.buf) - 1
+	c.Buf = append(c.Buf, 0)
+	return len(c.Buf) - 1
 }
 
-// EndElement puts the length in front of an element. One byte was left for it, which is enough for most
+// PrefixLength puts the length in front of an element. One byte was left for it, which is enough for most
 // elements, and a longer element is moved. A buffer for each element would cost more than that.
-func (c *Coder) EndElement(at int) {
-	n := len(c.buf) - at - 1
+func (c *Coder) PrefixLength(at int) {
+	n := len(c.Buf) - at - 1
 	if n < 1<<7 {
-		c.buf[at] = byte(n)
+		c.Buf[at] = byte(n)
 		return
 	}
 	var head [binary.MaxVarintLen64]byte
 	h := binary.PutUvarint(head[:], uint64(n))
-	c.buf = append(c.buf, head[:h-1]...)
-	copy(c.buf[at+h:], c.buf[at+1:at+1+n])
-	copy(c.buf[at:], head[:h])
+	c.Buf = append(c.Buf, head[:h-1]...)
+	copy(c.Buf[at+h:], c.Buf[at+1:at+1+n])
+	copy(c.Buf[at:], head[:h])
 }
 
 // Uint64s codes a list of integers, which gain no fields and need no length each.

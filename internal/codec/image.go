@@ -21,7 +21,7 @@ type Image struct {
 func (im *Image) Write(k *Coder, key RecordID) (link any, ok bool) {
 	if len(im.Saved) > 0 {
 		if old, saved := im.Saved[key]; saved {
-			k.buf = append(k.buf, old.Bytes...)
+			k.Buf = append(k.Buf, old.Bytes...)
 			return old.Link, old.OK
 		}
 	}
@@ -30,9 +30,9 @@ func (im *Image) Write(k *Coder, key RecordID) (link any, ok bool) {
 
 // Link is Write without the bytes.
 func (im *Image) Link(k *Coder, key RecordID) (link any, ok bool) {
-	at := len(k.buf)
+	at := len(k.Buf)
 	link, ok = im.Write(k, key)
-	k.buf = k.buf[:at]
+	k.Buf = k.Buf[:at]
 	return link, ok
 }
 

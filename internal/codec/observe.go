@@ -9,6 +9,6 @@ func (c *Coder) Observe(o Observer) { c.observer = o }
 
 func (c *Coder) observe(v uint64) {
 	if c.observer != nil {
-		c.observer(v == 0, len(c.buf))
+		c.observer(v == 0, len(c.Buf))
 	}
 }

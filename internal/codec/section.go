@@ -17,35 +17,35 @@ func (c *Coder) Section(tag uint8, tagged bool, fields func(*Coder)) {
 		return
 	}
 	if tagged {
-		c.buf = append(c.buf, tag)
+		c.Buf = append(c.Buf, tag)
 	}
-	at := len(c.buf)
-	c.buf = append(c.buf, make([]byte, lengthBytes)...)
+	at := len(c.Buf)
+	c.Buf = append(c.Buf, make([]byte, lengthBytes)...)
 	if c.View != nil {
-		c.View.lengthAt = at
+		c.View.LengthAt = at
 	}
 	fields(c)
-	binary.BigEndian.PutUint64(c.buf[at:], uint64(len(c.buf)-at-lengthBytes))
+	binary.BigEndian.PutUint64(c.Buf[at:], uint64(len(c.Buf)-at-lengthBytes))
 }
 
 func (c *Coder) readSection(tag uint8, tagged bool, fields func(*Coder)) {
-	c.need(1 + lengthBytes)
+	c.Need(1 + lengthBytes)
 	if tagged {
-		if len(c.buf) == 0 || c.buf[0] != tag {
+		if len(c.Buf) == 0 || c.Buf[0] != tag {
 			c.Fail(fmt.Sprintf("section %d is missing", tag))
 			return
 		}
-		c.buf = c.buf[1:]
+		c.Buf = c.Buf[1:]
 	}
 	var length uint64
-	if tagged || len(c.buf) > 0 {
-		if len(c.buf) < lengthBytes || binary.BigEndian.Uint64(c.buf) > c.Remaining()-lengthBytes {
+	if tagged || len(c.Buf) > 0 {
+		if len(c.Buf) < lengthBytes || binary.BigEndian.Uint64(c.Buf) > c.Remaining()-lengthBytes {
 			c.Fail(fmt.Sprintf("section %d is longer than the snapshot", tag))
 			return
 		}
-		length, c.buf = binary.BigEndian.Uint64(c.buf), c.buf[lengthBytes:]
+		length, c.Buf = binary.BigEndian.Uint64(c.Buf), c.Buf[lengthBytes:]
 	}
-	body := c.cut(length)
+	body := c.Cut(length)
 	fields(body)
 	if tagged && body.Remaining() > 0 {
 		body.Fail(fmt.Sprintf("%d unread bytes in section %d", body.Remaining(), tag))
@@ -55,14 +55,14 @@ func (c *Coder) readSection(tag uint8, tagged bool, fields func(*Coder)) {
 	}
 }
 
-// cut returns a coder for the next n bytes, which must be there. It has to be read, or skipped, before
+// Cut returns a coder for the next n bytes, which must be there. It has to be read, or skipped, before
 // c is used again.
-func (c *Coder) cut(n uint64) *Coder {
-	have := min(n, uint64(len(c.buf)))
-	part := &Coder{buf: c.buf[:have:have], Reading: true, Shift: c.Shift, Version: c.Version, thirdRelease: c.thirdRelease}
-	if c.buf = c.buf[have:]; n > have {
-		part.stream = &stream{reader: c.stream.reader, left: n - have, step: c.stream.step}
-		c.stream.left -= n - have
+func (c *Coder) Cut(n uint64) *Coder {
+	have := min(n, uint64(len(c.Buf)))
+	part := &Coder{Buf: c.Buf[:have:have], Reading: true, Shift: c.Shift, Version: c.Version, thirdRelease: c.thirdRelease}
+	if c.Buf = c.Buf[have:]; n > have {
+		part.Stream = &Stream{Reader: c.Stream.Reader, Left: n - have, step: c.Stream.step}
+		c.Stream.Left -= n - have
 	}
 	return part
 }

@@ -6,10 +6,10 @@ import (
 	"io"
 )
 
-// stream is the rest of a snapshot or section that a coder reads in pieces.
-type stream struct {
-	reader   io.Reader
-	left     uint64 // bytes that are not read yet
+// Stream is the rest of a snapshot or section that a coder reads in pieces.
+type Stream struct {
+	Reader   io.Reader
+	Left     uint64 // bytes that are not read yet
 	step     uint64 // the least number of bytes to read at a time
 	recycled []byte // see Recycle
 }
@@ -25,30 +25,30 @@ const (
 
 // StreamReader returns a coder that reads the next size bytes of r in pieces.
 func StreamReader(r io.Reader, size uint64) *Coder {
-	return &Coder{Reading: true, stream: &stream{reader: r, left: size, step: min(max(size/steps, minStep), maxStep)}}
+	return &Coder{Reading: true, Stream: &Stream{Reader: r, Left: size, step: min(max(size/steps, minStep), maxStep)}}
 }
 
 // Remaining is the number of bytes that are left to read.
 func (c *Coder) Remaining() uint64 {
-	if c.stream == nil {
-		return uint64(len(c.buf))
+	if c.Stream == nil {
+		return uint64(len(c.Buf))
 	}
-	return uint64(len(c.buf)) + c.stream.left
+	return uint64(len(c.Buf)) + c.Stream.Left
 }
 
 // Peek returns the next n bytes, or all that are left, without consuming them.
 func (c *Coder) Peek(n uint64) []byte {
-	c.need(n)
-	return c.buf[:min(n, uint64(len(c.buf)))]
+	c.Need(n)
+	return c.Buf[:min(n, uint64(len(c.Buf)))]
 }
 
 // Rest returns all bytes that are left, without consuming them.
 func (c *Coder) Rest() []byte { return c.Peek(c.Remaining()) }
 
-// need makes the next n bytes available in c.buf, or all that are left. It reads into new memory,
+// Need makes the next n bytes available in c.Buf, or all that are left. It reads into new memory,
 // because earlier fields may alias the old.
-func (c *Coder) need(n uint64) {
-	if s := c.stream; s != nil && s.left > 0 && uint64(len(c.buf)) < n {
+func (c *Coder) Need(n uint64) {
+	if s := c.Stream; s != nil && s.Left > 0 && uint64(len(c.Buf)) < n {
 		c.refill(make([]byte, min(max(n+binary.MaxVarintLen64, s.step), c.Remaining())))
 	}
 }
@@ -56,7 +56,7 @@ func (c *Coder) need(n uint64) {
 // Recycle says that nothing read so far is aliased any more. A loop over many records calls it so
 // that one buffer serves them all.
 func (c *Coder) Recycle() {
-	if s := c.stream; s != nil && s.left > 0 && uint64(len(c.buf)) < s.step/2 {
+	if s := c.Stream; s != nil && s.Left > 0 && uint64(len(c.Buf)) < s.step/2 {
 		if s.recycled == nil {
 			s.recycled = make([]byte, min(4*s.step, c.Remaining()))
 		}
@@ -65,11 +65,11 @@ func (c *Coder) Recycle() {
 }
 
 func (c *Coder) refill(buffer []byte) {
-	have := copy(buffer, c.buf)
-	c.buf = buffer
-	c.stream.left -= uint64(len(buffer) - have)
-	if _, err := io.ReadFull(c.stream.reader, buffer[have:]); err != nil {
-		c.buf, c.stream = nil, nil
+	have := copy(buffer, c.Buf)
+	c.Buf = buffer
+	c.Stream.Left -= uint64(len(buffer) - have)
+	if _, err := io.ReadFull(c.Stream.Reader, buffer[have:]); err != nil {
+		c.Buf, c.Stream = nil, nil
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
@@ -84,9 +84,9 @@ func (c *Coder) refill(buffer []byte) {
 func (c *Coder) ReadRaw(n uint64, take func([]byte)) {
 	for n > 0 && c.Remaining() > 0 {
 		c.Recycle()
-		part := min(n, uint64(len(c.buf)))
-		take(c.buf[:part])
-		c.buf, n = c.buf[part:], n-part
+		part := min(n, uint64(len(c.Buf)))
+		take(c.Buf[:part])
+		c.Buf, n = c.Buf[part:], n-part
 	}
 }
 

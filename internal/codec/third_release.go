@@ -16,12 +16,12 @@ import (
 
 // ThirdReleaseReader is [StreamReader] with the buffer size and the fault of the third release.
 func ThirdReleaseReader(r io.Reader, size uint64) *Coder {
-	return &Coder{Reading: true, thirdRelease: true, stream: &stream{reader: r, left: size, step: 64 << 10}}
+	return &Coder{Reading: true, thirdRelease: true, Stream: &Stream{Reader: r, Left: size, step: 64 << 10}}
 }
 
 // ThirdReleaseWriter is [Writer] for a state that the third release must be able to read.
 func ThirdReleaseWriter(b []byte, version uint8) Coder {
-	return Coder{buf: b, Version: version, thirdRelease: true}
+	return Coder{Buf: b, Version: version, thirdRelease: true}
 }
 
 // ThirdReleaseElement is [Coder.Element] for the element that the third release misreads.
@@ -32,15 +32,15 @@ func (c *Coder) ThirdReleaseElement(e interface{ Fields(*Coder) }) {
 	case !c.Reading:
 		at := c.BeginElement()
 		e.Fields(c)
-		c.buf = append(c.buf, make([]byte, binary.MaxVarintLen64)...)
-		c.EndElement(at)
+		c.Buf = append(c.Buf, make([]byte, binary.MaxVarintLen64)...)
+		c.PrefixLength(at)
 	default:
 		var one []byte
 		c.Bytes(&one)
-		rest := c.buf
-		c.buf = one // the stream stays attached
+		rest := c.Buf
+		c.Buf = one // the stream stays attached
 		if e.Fields(c); c.Err == nil {
-			c.buf = rest
+			c.Buf = rest
 		}
 	}
 }

@@ -19,7 +19,7 @@ type View struct {
 	Images   []*Image
 	Version  uint8
 	Rev      uint64 // the revision of the state
-	lengthAt int    // while freezing: where the length of the current section is in Head
+	LengthAt int    // while freezing: where the length of the current section is in Head
 
 	Cache any // what the sections of the state share while they are frozen
 
@@ -66,15 +66,15 @@ func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]by
 	var measured int64
 	v.emit = func(b []byte) error { measured += int64(len(b)); return write(nil) }
 	for _, t := range v.tables {
-		before := measured + int64(len(k.buf))
+		before := measured + int64(len(k.Buf))
 		if t.write(k); k.Err != nil {
 			return k.Err
 		}
 		length := v.Head[t.length:]
-		binary.BigEndian.PutUint64(length, binary.BigEndian.Uint64(length)+uint64(measured+int64(len(k.buf))-before))
+		binary.BigEndian.PutUint64(length, binary.BigEndian.Uint64(length)+uint64(measured+int64(len(k.Buf))-before))
 	}
-	left := int64(len(v.Head)) + measured + int64(len(k.buf))
-	k.buf = k.buf[:0]
+	left := int64(len(v.Head)) + measured + int64(len(k.Buf))
+	k.Buf = k.Buf[:0]
 	k.Unlocked(func() { k.Err = begin(left) })
 
 	v.emit = func(b []byte) error {
@@ -116,7 +116,7 @@ func (v *View) release() {
 // images and what was copied beforehand, and it calls [Coder.Yield] before each record.
 func (k *Coder) Defer(write func(*Coder)) {
 	if v := k.View; v != nil {
-		v.tables = append(v.tables, table{len(k.buf), v.lengthAt, write})
+		v.tables = append(v.tables, table{len(k.Buf), v.LengthAt, write})
 		return
 	}
 	write(k)
@@ -125,7 +125,7 @@ func (k *Coder) Defer(write func(*Coder)) {
 // Yield lets entries be applied if the lock was held for long enough. It reports whether to go on.
 func (k *Coder) Yield() bool {
 	if v := k.View; v != nil {
-		if v.records++; v.records >= v.SliceRecords || len(k.buf) >= sliceBytes {
+		if v.records++; v.records >= v.SliceRecords || len(k.Buf) >= sliceBytes {
 			k.flush()
 		}
 	}
@@ -134,9 +134,9 @@ func (k *Coder) Yield() bool {
 
 func (k *Coder) flush() {
 	if k.Err == nil {
-		k.Unlocked(func() { k.Err = k.View.emit(k.buf) })
+		k.Unlocked(func() { k.Err = k.View.emit(k.Buf) })
 	}
-	k.buf = k.buf[:0]
+	k.Buf = k.Buf[:0]
 }
 
 // Unlocked runs work that does not read the machine.
@@ -153,6 +153,6 @@ func (k *Coder) Unlocked(work func()) {
 func (k *Coder) Raw(b []byte) {
 	for len(b) > 0 && k.Yield() {
 		n := min(len(b), sliceBytes)
-		k.buf, b = append(k.buf, b[:n]...), b[n:]
+		k.Buf, b = append(k.Buf, b[:n]...), b[n:]
 	}
 }

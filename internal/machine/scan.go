@@ -189,7 +189,7 @@ func (p *page) add(e command.KeyEntry, there bool) bool {
 	default:
 		at := p.entries.BeginElement()
 		e.Fields(p.entries)
-		p.entries.EndElement(at)
+		p.entries.PrefixLength(at)
 	}
 	p.n++
 	return true

@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"go/ast"
 	"os"
 	"slices"
 	"strings"
@@ -74,6 +75,27 @@ func TestThePackagesOfTheStateMachineDependOnlyOnThoseBelowThem(t *testing.T) {
 			}
 		}
 		below = append(below, module+dir)
+	}
+}
+
+// A decoder that touches the buffer can depend on where it ends, which small states do not show.
+func TestOnlyTheCodecTouchesItsBuffer(t *testing.T) {
+	files, set := tree(t)
+	for _, f := range files {
+		if f.test || !slices.Contains(f.imports(), module+"internal/codec") {
+			continue
+		}
+		for n := range ast.Preorder(f.text) {
+			sel, ok := n.(*ast.SelectorExpr)
+			if !ok {
+				continue
+			}
+			x, _ := sel.X.(*ast.Ident)
+			ofCoder := x != nil && (x.Name == "k" || x.Name == "codec")
+			if name := sel.Sel.Name; name == "Buf" || ofCoder && slices.Contains([]string{"Stream", "Need", "Cut"}, name) {
+				t.Errorf("%s uses %s", set.Position(sel.Pos()), name)
+			}
+		}
 	}
 }
 

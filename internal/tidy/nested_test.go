@@ -64,8 +64,8 @@ func TestNestedModulesImportOnlyTheListedInternalPackages(t *testing.T) {
 			return nil
 		}
 		if nested := moduleOf(path.Dir(file)); nested != "." && !isInternal(nested) {
-			for _, dir := range internalImports(t, file) {
-				found[nested] = append(found[nested], dir)
+			if dirs := internalImports(t, file); len(dirs) > 0 {
+				found[nested] = append(found[nested], dirs...)
 			}
 		}
 		return nil

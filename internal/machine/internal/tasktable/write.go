@@ -130,7 +130,7 @@ func writeTask(k *codec.Coder, id codec.RecordID) (next any, ok bool) {
 	x := id.Addr.(*task)
 	s, at := x.stored(), k.BeginElement()
 	s.Fields(k)
-	k.EndElement(at)
+	k.PrefixLength(at)
 	return x.mates.Next, true
 }
 
