@@ -6,22 +6,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 // A backup has no sessions, so its locks are free. Their holders may still be running, though, and what
-// they have sent to other systems may still be on its way. From cluster version 4 on, a backup can keep
-// such a name taken by a lock delay, for as long as the expiry of its holder's session would have.
+// they have sent to other systems may still be on its way. From cluster version 4 on, a name with a lock
+// delay therefore stays taken, for as long as after the expiry of its holder's session.
 
 // Destination describes the cluster that a backup is made for. The zero value frees all names.
 type Destination struct {
 	Version int // its cluster version
-
-	// HoldersMayRun keeps every held lock and election taken. Otherwise only names with a lock delay are.
-	// It leaves out semaphores, because one permit would block all the others.
-	HoldersMayRun bool
 
 	// Elapsed is how long ago, at least, the cluster of the backup renewed its last session.
 	Elapsed time.Duration
@@ -81,7 +76,7 @@ func (m *Machine) delaysFor(to Destination) (kept []takenName) {
 	}
 	elapsed := uint64(max(to.Elapsed, 0))
 	for n := range m.taken() {
-		if total := table.Later(n.lease, n.delay); total > elapsed && (n.delay > 0 || to.HoldersMayRun && n.lock.space != command.SpaceSemaphore) {
+		if total := table.Later(n.lease, n.delay); total > elapsed && n.delay > 0 {
 			kept = append(kept, takenName{lock: n.lock, delay: total - elapsed})
 		}
 	}

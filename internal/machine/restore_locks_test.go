@@ -90,10 +90,9 @@ func TestANewClusterKeepsTheLockDelaysOfItsBackup(t *testing.T) {
 		to   Destination
 		want map[string]time.Duration
 	}{
-		{Destination{Version: version.Third, HoldersMayRun: true}, map[string]time.Duration{}},
+		{Destination{Version: version.Third}, map[string]time.Duration{}},
 		{Destination{Version: version.Fourth}, map[string]time.Duration{"held": 71 * s, "running": 30 * s}},
-		{Destination{Version: version.Fourth, HoldersMayRun: true}, map[string]time.Duration{"plain": 11 * s, "held": 71 * s, "running": 30 * s}},
-		{Destination{Version: version.Fourth, HoldersMayRun: true, Elapsed: 30 * s}, map[string]time.Duration{"held": 41 * s}},
+		{Destination{Version: version.Fourth, Elapsed: 30 * s}, map[string]time.Duration{"held": 41 * s}},
 	} {
 		for from := version.First; from <= test.to.Version; from++ {
 			t.Run(fmt.Sprintf("%+v from version %d", test.to, from), func(t *testing.T) {

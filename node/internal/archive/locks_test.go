@@ -24,16 +24,16 @@ func (f *fleet) outliveTheVoter(locks map[string][]lock.Option) map[string]*lock
 	return holds
 }
 
-func TestALockDelayOrALongLeaseKeepsOnlyItsOwnNameTakenInTheNextCluster(t *testing.T) {
+func TestALockDelayKeepsOnlyItsOwnNameTakenInTheNextCluster(t *testing.T) {
 	inBubble(t, func(f *fleet) {
 		holds := f.outliveTheVoter(map[string][]lock.Option{
-			"plain": nil, "delayed": {lock.WithLockDelay(time.Minute)}, "long": {lock.WithTTL(2 * time.Minute)},
+			"plain": nil, "delayed": {lock.WithLockDelay(time.Minute)}, "long": {lock.WithTTL(2 * time.Minute), lock.WithLockDelay(time.Second)},
 		})
 		began, n := time.Now(), f.single()
 		for _, want := range []struct {
 			name  string
 			after time.Duration
-		}{{"plain", 11 * time.Second}, {"delayed", 71 * time.Second}, {"long", 132 * time.Second}} {
+		}{{"plain", 11 * time.Second}, {"delayed", 71 * time.Second}, {"long", 133 * time.Second}} {
 			_, err := n.Mutex(want.name).Lock(f.within(3 * time.Minute))
 			require.NoError(f, err)
 			require.False(f, holds[want.name].Valid(), "two nodes hold %s", want.name)
@@ -55,7 +55,7 @@ func TestAClusterBelowVersionFourWaitsForTheLeaseOfAHolderWithALongDelay(t *test
 
 func TestALeaseThatEndedLongAgoDelaysNothing(t *testing.T) {
 	inBubble(t, func(f *fleet) {
-		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(2 * time.Minute)}})
+		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(2 * time.Minute), lock.WithLockDelay(time.Minute)}})
 		f.crash(f.started...)
 		time.Sleep(15 * time.Minute)
 		_, err := f.single().Mutex("long").TryLock(f.Context())
@@ -63,15 +63,11 @@ func TestALeaseThatEndedLongAgoDelaysNothing(t *testing.T) {
 	})
 }
 
-func TestOnePermitWithALongLeaseDoesNotBlockItsSemaphoreInTheNextCluster(t *testing.T) {
+func TestALongLeaseWithoutALockDelayIsFreedEarlyWithAWarning(t *testing.T) {
 	inBubble(t, func(f *fleet) {
-		voter, cfg := f.single(), f.cfg
-		cfg.NonVoter = true
-		_, err := f.join(voter, cfg).Semaphore("db", 100).Acquire(f.Context(), 1, lock.WithTTL(time.Hour))
+		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(time.Hour)}})
+		_, err := f.single().Mutex("long").TryLock(f.Context())
 		require.NoError(f, err)
-		f.leave(voter)
-		_, err = f.single().Semaphore("db", 100).Acquire(f.within(time.Minute), 1)
-		require.NoError(f, err)
-		require.Contains(f, f.log.String(), "permits of semaphores are freed early")
+		require.Contains(f, f.log.String(), "freed early")
 	})
 }

@@ -42,7 +42,7 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	if age := time.Since(cmp.Or(previous.Time, from.taken)); age >= claimExpiry {
 		stopped = time.Now().Add(claimExpiry - age - maxHolderWait) // the rest of its age may be clock skew
 	}
-	to := machine.Destination{Version: max(a.cfg.Replica.SeedVersion(ctx), m.Version()), HoldersMayRun: true}
+	to := machine.Destination{Version: max(a.cfg.Replica.SeedVersion(ctx), m.Version())}
 	if !a.awaitHolders(ctx, m, to, stopped) {
 		return ctx.Err()
 	}
@@ -67,17 +67,13 @@ const maxHolderWait = 70 * time.Second
 
 // awaitHolders waits until the leases in m have run out, up to maxHolderWait, and reports whether ctx is
 // still alive. The holders may have outlived the voters, and may have taken further locks after the backup.
-// Lock delays and longer leases keep only their own names taken; see [machine.Destination]. A cluster that
-// is too old for that waits for the short lock delays too, and frees the other names early.
+// A lock delay keeps only its own name taken. A cluster that is too old for that waits for the short
+// lock delays too.
 func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to machine.Destination, stopped time.Time) bool {
 	leases := m.HolderLeases(!to.KeepsDelays())
 	short, _ := slices.BinarySearch(leases, maxHolderWait+1)
 	if short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
-		effect := "below cluster version 4, they are freed early"
-		if to.KeepsDelays() {
-			effect = "locks and elections stay taken until those end, but permits of semaphores are freed early"
-		}
-		a.cfg.Logger.Warn("backups: the backup has holds with long leases: "+effect+"; only fencing protects against a holder that outlives its hold",
+		a.cfg.Logger.Warn("backups: locks with long leases are freed early, unless they have a lock delay and the cluster has version 4; only fencing protects against holders that still run",
 			"longest_lease", slices.Max(leases))
 	}
 	if short == 0 {
