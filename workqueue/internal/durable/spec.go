@@ -19,10 +19,16 @@ import (
 
 // supports refuses the options that the cluster would ignore at its version.
 func (d *Queue) supports(ctx context.Context, specs ...executor.Spec) error {
-	if need := neededVersion(specs...); need > version.First {
-		return d.engine.RequireVersion(ctx, need)
+	need := neededVersion(specs...)
+	if need == version.First {
+		return nil
 	}
-	return nil
+	err := d.engine.RequireVersion(ctx, need)
+	// Version 1 has not stored ConcurrencyPerKey, which must be in force before a task with a FairKey is.
+	if err == nil && d.atVersion1() {
+		d.redeclare()
+	}
+	return err
 }
 
 // neededVersion returns the first cluster version that has all options of the tasks.
