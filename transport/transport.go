@@ -13,6 +13,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/internal/seal"
 )
@@ -47,6 +48,7 @@ type Transport struct {
 	gossip   gossip
 	tcp      tunnels
 	seen     counters
+	delay    *lag.Meter
 	calls    chan struct{} // a slot for each call in flight
 
 	ctx    context.Context // ends when Close begins
@@ -117,6 +119,7 @@ func New(cfg Config) (*Transport, error) {
 	t.work.Go(t.accept)
 	t.work.Go(t.sweep)
 	t.work.Go(t.announce)
+	t.work.Go(t.measureDelay)
 	if cfg.TCP.Listener != nil {
 		t.work.Go(t.acceptTCP)
 	}
@@ -142,6 +145,7 @@ func build(cfg Config) (*Transport, error) {
 		newsy:    make(chan struct{}, 1),
 		warned:   map[string]bool{},
 		versions: allVersions,
+		delay:    lag.NewMeter(),
 		calls:    make(chan struct{}, maxCalls),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())

@@ -1,0 +1,123 @@
+// Package lag measures scheduling delay: how long a goroutine that is due waits for a processor.
+//
+// A process whose processors are full reads every answer late. Timers that suspect a link, a disk or a
+// peer therefore add an [Allowance] for the delay. Lease deadlines never do, because safety depends on them.
+package lag
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// Max is the longest delay that timers allow for.
+	Max = 2 * time.Second
+
+	normal   = 10 * time.Millisecond  // a shorter delay counts as none
+	interval = 100 * time.Millisecond // between two samples; a load must show within an election timeout
+	memory   = 2 * time.Second        // the longest delay counts for one to two such periods
+	window   = 9                      // samples of which the typical delay is the median
+)
+
+// Allowance returns the time to add to a timeout whose answer waits for a processor so many times.
+func Allowance(delay time.Duration, waits int) time.Duration {
+	return time.Duration(waits) * min(delay, Max)
+}
+
+// Simulated is implemented by the socket of a test that makes a node late in fake time.
+type Simulated interface {
+	// SimulatedDelay returns how long the node now waits for a processor.
+	SimulatedDelay() time.Duration
+}
+
+// Meter measures the scheduling delay of one node. Each sample sleeps and then yields. The end of the
+// sleep is late under a CPU quota or on a crowded kernel, and the yield when Go's run queue is long.
+type Meter struct {
+	epoch   time.Time
+	due     atomic.Int64 // since epoch: when the next sample would end without any delay; 0 unless Run runs
+	longest atomic.Int64
+	typical atomic.Int64
+}
+
+// NewMeter returns a Meter that reports no delay until it runs.
+func NewMeter() *Meter { return &Meter{epoch: time.Now()} }
+
+// Longest returns the longest delay of the last few seconds, or 0 if that is normal. A sample that is
+// overdue counts, so that a load is noticed before its first answer is missed.
+func (m *Meter) Longest() time.Duration {
+	due := time.Duration(m.due.Load())
+	if due == 0 {
+		return 0
+	}
+	return significant(max(time.Duration(m.longest.Load()), time.Since(m.epoch)-due))
+}
+
+// Typical returns the median of the latest samples, or 0 if that is normal. A single pause does not raise it.
+func (m *Meter) Typical() time.Duration { return significant(time.Duration(m.typical.Load())) }
+
+func significant(delay time.Duration) time.Duration {
+	if delay < normal {
+		return 0
+	}
+	return delay
+}
+
+// Run takes samples until ctx ends. simulated is nil outside tests.
+func (m *Meter) Run(ctx context.Context, simulated Simulated) {
+	var past history
+	var queue runQueue
+	defer queue.report(false)
+	defer m.due.Store(0)
+	timer := time.NewTimer(interval)
+	defer timer.Stop()
+	for {
+		due := time.Since(m.epoch) + interval
+		m.due.Store(int64(due))
+		if !sleep(ctx, timer, interval) {
+			return
+		}
+		woken := time.Now()
+		runtime.Gosched()
+		queue.add(time.Since(woken))
+		if simulated != nil && !sleep(ctx, timer, simulated.SimulatedDelay()) {
+			return
+		}
+		now := time.Since(m.epoch)
+		longest, typical := past.add(now, now-due)
+		m.longest.Store(int64(longest))
+		m.typical.Store(int64(typical))
+	}
+}
+
+func sleep(ctx context.Context, timer *time.Timer, d time.Duration) bool {
+	timer.Reset(d)
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}
+
+// history summarizes the recent samples.
+type history struct {
+	began             time.Duration // of the current period
+	current, previous time.Duration // the longest delay of each period
+	latest            [window]time.Duration
+	next              int // index in latest
+}
+
+func (h *history) add(now, delay time.Duration) (longest, typical time.Duration) {
+	if now-h.began >= memory {
+		h.began, h.previous, h.current = now, h.current, 0
+	}
+	h.current = max(h.current, delay)
+	h.latest[h.next] = delay
+	h.next = (h.next + 1) % window
+	sorted := h.latest
+	slices.Sort(sorted[:])
+	return max(h.current, h.previous), sorted[window/2]
+}
