@@ -53,7 +53,7 @@ func figure8(c *cluster, entries int) (late, refusal *raftpb.Message) {
 		c.settle()
 	}
 	c.cut[1], c.cut[2] = true, true
-	c.pass(second)
+	c.pass(leaderPatience + second) // node 1 steps down
 
 	// Term 3: nodes 3 and 4 elect node 5. Its first append is late for node 2 and lost for the others.
 	c.cut = map[uint64]bool{}
