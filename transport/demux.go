@@ -67,6 +67,7 @@ func (f *udpFilter) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 	for {
 		// A batch that held nothing but gossip is not handed on as an empty one, which no socket
 		// ever returns: it reads again.
+		f.awaitPacket()
 		n, err := f.read(ms, flags)
 		if err != nil && f.t.readsOn(err) {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 )
 
@@ -97,13 +98,13 @@ func (t *Transport) openOn(ctx context.Context, to string, c Class, p purpose) (
 
 // Probe dials the address that a peer advertises, although the peer may have dialed us,
 // and hangs up. It is nil if the peer answers there, so that others can reach it too;
-// else the errors are those of Open. It takes 3 s at most.
+// else the errors are those of Open. It takes 3 s at most on an idle host.
 func (t *Transport) Probe(ctx context.Context, name string) error {
 	to, located := t.lookup(target{name: name})
 	if !located {
 		return fmt.Errorf("probe %q: %w", name, errUnknownPeer)
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()
 	// The handshake proves the name. Without a Hello the peer sees a connection that came to nothing.
 	conn, err := t.handshake(ctx, to.addr, name, ctl)
@@ -405,7 +406,7 @@ func (t *Transport) handshake(ctx context.Context, addr netip.AddrPort, want str
 func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, error) {
 	// One limit for handshake and Hello together, so that a peer which answers one but not the
 	// other costs no more than one which answers nothing.
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()
 	conn, err := t.handshake(ctx, to.addr, to.name, p)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // askLocation, as the first byte on a connection, asks the acceptor to close it with its boot and
@@ -19,7 +21,7 @@ var errLocationAsked = errors.New("the peer only asks which node this is")
 // port if it can (see [Config].NewConn), so a load balancer chooses again. Of a node of the first two
 // releases it returns only the name. It takes 3 s at most.
 func (t *Transport) Locate(ctx context.Context, addr netip.AddrPort) (Peer, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()
 	conn, err := t.handshakeFromNewPort(ctx, addr)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 )
 
@@ -87,7 +88,7 @@ func (l *link) renewTrust() {
 // returns a sentence about that node without its subject, or "" if there is no answer, as from a node
 // of the first release. Only a holder of one of that node's secrets learns anything from the exchange.
 func (t *Transport) ExplainRefusal(ctx context.Context, addr netip.AddrPort) string {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()
 	inquiry := t.id.Inquire()
 	t.inquire(ctx, addr, inquiry.Client(protocol))

@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport/internal/tunnel"
 )
 
@@ -114,7 +115,7 @@ func (t *Transport) dialTLS(ctx context.Context, addr netip.AddrPort, config *tl
 
 // openTunnel returns a running tunnel to the node at addr, or through it to a member.
 func (t *Transport) openTunnel(ctx context.Context, addr netip.AddrPort, request byte, member string) (*tunnel.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()
 	config, err := t.id.ClientFor(ctx, protocol, "", addr)
 	if err != nil {

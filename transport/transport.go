@@ -202,7 +202,7 @@ func (t *Transport) stranger(error) { t.seen.strangers.Add(1) }
 func (t *Transport) quicConfig(p purpose) *quic.Config {
 	c := &quic.Config{
 		Versions:                       []quic.Version{quic.Version1},
-		HandshakeIdleTimeout:           handshakePatience,
+		HandshakeIdleTimeout:           lag.Stretch(t, handshakePatience),
 		MaxIdleTimeout:                 idleCtl,
 		InitialStreamReceiveWindow:     256 << 10,
 		MaxStreamReceiveWindow:         4 << 20,

@@ -59,6 +59,9 @@ func (r *Replica) stripRepeat(m *raftpb.Message) {
 
 // probing reports whether Raft waits for the answer to m before it sends that follower anything later.
 func (r *Replica) probing(m *raftpb.Message) (waits bool) {
+	if r.state != raft.StateLeader { // stepping down has reset every follower to a probe
+		return false
+	}
 	r.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		waits = waits || id == m.GetTo() && p.State == tracker.StateProbe && p.Next == m.GetIndex()+1
 	})

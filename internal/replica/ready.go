@@ -111,6 +111,9 @@ func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 		m.Responses = slices.DeleteFunc(m.Responses, forNobody)
 		r.flight.launch(m)
 		r.explain(m.GetResponses())
+		for _, response := range m.GetResponses() {
+			r.late.sent(response)
+		}
 		r.restored = max(r.restored, m.GetSnapshot().GetMetadata().GetIndex())
 		w.Append = append(w.Append, m)
 	case m.GetTo() == raft.LocalApplyThread:
@@ -125,7 +128,8 @@ func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 		r.stripRepeat(m)
 		w.Send = append(w.Send, m)
 	default:
-		r.tie.sent(m)
+		r.tie.sent(m, int(2*r.late.own/r.late.tick))
+		r.late.sent(m)
 		w.Send = append(w.Send, m)
 	}
 }

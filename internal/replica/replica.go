@@ -75,6 +75,7 @@ type Replica struct {
 	patience int    // the same in ticks
 	hint     hint
 	tie      tiebreak
+	late     lateness
 	depth    int
 	flight   flight
 	queues   [Lines]queue
@@ -120,6 +121,7 @@ func New(cfg Config) (r *Replica, err error) {
 		id: cfg.ID, proposer: cfg.Proposer, machine: cfg.Machine, log: cfg.Storage, depth: cfg.Depth,
 		election: uint64(cfg.ElectionTicks) * cfg.Tick, patience: cfg.ElectionTicks, state: raft.StateFollower,
 		unanswered: unanswered{},
+		late:       lateness{tick: cfg.Tick, election: cfg.ElectionTicks, peers: map[uint64]*peerDelay{}},
 	}
 	r.prepare()
 	if _, r.group.conf, err = cfg.Storage.InitialState(); err != nil {
@@ -183,12 +185,16 @@ func (r *Replica) Changing() bool { return r.changing }
 
 // Tick lets Config.Tick of time pass. After a stall the shell ticks no more often than it had
 // planned before, whatever was missed: a burst would make the election timer run faster than
-// time does, and call a leader lost whose messages wait to be taken.
+// time does, and call a leader lost whose messages wait to be taken. An election timeout also
+// waits for the scheduling delay: see [Replica.Late].
 func (r *Replica) Tick() {
 	defer r.contain("tick")
-	if r.err == nil {
-		r.held = false
-		r.tie.tick()
+	if r.err != nil {
+		return
+	}
+	r.held = false
+	r.tie.tick()
+	if r.late.takesTick(r.id, r.state, r.voters) {
 		r.adopt()
 		r.raw.Tick()
 	}
@@ -245,6 +251,7 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 	if err := r.check(m); err != nil {
 		return err
 	}
+	r.late.received(m, r.term)
 	switch m.GetType() {
 	case raftpb.MsgStorageAppendResp:
 		return r.stepWritten(m)

@@ -14,10 +14,10 @@ type tiebreak struct {
 	ticks                int    // left until it no longer counts
 }
 
-// sent notes an outgoing message.
-func (t *tiebreak) sent(m *raftpb.Message) {
+// sent notes an outgoing message. A busy process reads the other pre-vote up to late ticks later.
+func (t *tiebreak) sent(m *raftpb.Message, late int) {
 	if m.GetType() == raftpb.MsgPreVote {
-		*t = tiebreak{m.GetTerm(), m.GetIndex(), m.GetLogTerm(), tieTicks}
+		*t = tiebreak{m.GetTerm(), m.GetIndex(), m.GetLogTerm(), tieTicks + late}
 	}
 }
 

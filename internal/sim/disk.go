@@ -142,7 +142,7 @@ func (n *node) write() {
 	msgs := n.appends
 	n.appends = nil
 	n.w.cfg.mutant.hasty(n, msgs, ackBeforeSync)
-	n.later(20*microsecond+n.w.upTo(n.slow)+n.w.contest.hiccup(), func() { n.persist(msgs) })
+	n.later(20*microsecond+n.host.delay+n.w.upTo(n.slow)+n.w.contest.hiccup(), func() { n.persist(msgs) })
 }
 
 // persist writes once. A full disk is met before anything was written: the write
@@ -225,7 +225,7 @@ func (s *stall) age(now uint64) uint64 {
 // does (protocol 8): a write that takes too long first costs a leader its office,
 // and if nobody takes that within an election timeout, the replica falls silent.
 func (n *node) tick() {
-	stuck := n.stall.age(n.w.now) > n.w.stalled() || n.poisoned
+	stuck := n.stall.age(n.w.now) > n.w.stalled()+diskWaits*min(n.host.measured, replica.MaxDelay) || n.poisoned
 	if n.w.cfg.mutant.is(noWatchdog) {
 		stuck = false
 	}
@@ -248,6 +248,7 @@ func (n *node) tick() {
 		n.abandon()
 	}
 	if !n.quiet {
+		n.rep.Late(n.host.measured, 0)
 		n.rep.Tick()
 		n.w.cfg.mutant.commitHint(n)
 	}

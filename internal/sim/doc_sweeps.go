@@ -5,7 +5,7 @@
 //   - A cleanup batch of 1, 2, 10 or the default. With a small one, clients also end many holds at once,
 //     which leaves a backlog (protocol 37).
 //   - Clock rates that are up to 10% off, and wall clocks that step up to 4 minutes ahead or behind.
-//   - A subset of the faults, including leaders that do not notice a partition.
+//   - A subset of the faults, including leaders that do not notice a partition, and late nodes.
 //
 // The two main sweeps run -sim.seeds seeds, and the others a half or a quarter as many. With -short, the
 // defaults are 8 seeds and 4 power losses, and the search for mutants is skipped.

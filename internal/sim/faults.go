@@ -34,6 +34,7 @@ const (
 	suspendClient
 	wallStep       // a wall clock is set
 	strandedLeader // a leader and a follower do not notice that they are cut off
+	lateNode       // a host program fills the processors
 	faultKinds
 )
 
@@ -93,7 +94,7 @@ func (f *faults) wire() {
 		cutNode: f.cut, splitNet: f.split, oneWay: f.oneWay, slowDisk: f.slow, hungDisk: f.hang, fullDisk: f.fill,
 		brokenDisk: f.damage, rottenDisk: f.rot, transfer: f.transfer, storm: f.storm, snapshot: f.save,
 		silenceClient: f.silenceClient, lagClient: f.lagClient, freezeClient: f.freezeClient, suspendClient: f.suspendClient,
-		wallStep: f.stepWall, strandedLeader: f.strandLeader,
+		wallStep: f.stepWall, strandedLeader: f.strandLeader, lateNode: f.makeLate,
 	}
 }
 

@@ -104,7 +104,7 @@ func (f *faults) heal() {
 // mend ends the faults of a node. Its wall clock stays wrong, because progress must not depend on it.
 func (n *node) mend() {
 	n.away, n.leaving, n.timeless = false, false, false
-	n.slow = usualWrite
+	n.slow, n.host = usualWrite, busyHost{}
 	n.disk.HaltAt(math.MaxUint64)
 	n.disk.Room(math.MaxInt64)
 	n.disk.Fault(nil)

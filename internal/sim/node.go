@@ -56,7 +56,8 @@ type node struct {
 	slow     uint64   // a write takes up to that long
 	hung     bool     // or does not end
 	failing  bool     // an operation of the disk failed
-	timeless bool     // its ticker is dead: it never notices that it leads nobody any more
+	host     busyHost
+	timeless bool // its ticker is dead: it never notices that it leads nobody any more
 	*process
 }
 
@@ -236,6 +237,7 @@ func (n *node) take() {
 			n.w.fail("node %d refuses its own %v: %w", n.id, m.GetType(), err)
 		}
 	}
+	n.underWay.answered = nil
 	for _, m := range inbox {
 		if !n.quiet {
 			n.underWay.received(m)
@@ -304,7 +306,9 @@ func (n *node) send(m *raftpb.Message) {
 	n.underWay.sent(n.w, m)
 	n.w.note("send", n.at, m.GetTo()<<8|uint64(m.GetType()), m.GetTerm()<<32|m.GetIndex())
 	n.w.net.carry(message{n.at, to.at, ofRaft, m}, func() {
-		if !n.w.contest.delays(to, m) {
+		if to.host.delay > 0 && to.up() {
+			to.later(to.host.delay, func() { to.receive(m) })
+		} else if !n.w.contest.delays(to, m) {
 			to.receive(m)
 		}
 	})

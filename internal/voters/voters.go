@@ -90,6 +90,8 @@ type Settings struct {
 	Slack        uint64        // entries that who is promoted may lack; default 1000
 
 	TransferTimeout time.Duration // after which a leadership transfer is tried again; default 10 s
+
+	Restraint *Restraint // of the leader's node; without one, a late leader keeps its leadership
 }
 
 // Seat is a member of the raft group as the leader sees it.
@@ -102,8 +104,11 @@ type Seat struct {
 	// Match is up to where its log agrees with the leader's; 0 before it
 	// has said so in this office.
 	Match  uint64
-	Active bool // it has answered within an election timeout; true of the leader
+	Active bool // it has answered within an election timeout and the allowance for scheduling delay; true of the leader
 	Heard  bool // it answers, but what it has of the log is not known: the state may be on its way
+
+	ReportsDelay bool          // it has recently reported its scheduling delay; older builds never do
+	Delay        time.Duration // with ReportsDelay: its longest recent one
 }
 
 // Node is a node as gossip shows it, the leader's own included.
@@ -139,6 +144,8 @@ type View struct {
 	Nodes  []Node
 
 	Joining bool // a node that may vote is in sight, but has not announced its cluster yet
+
+	Delay time.Duration // the typical scheduling delay of the leader
 }
 
 // Kind says what a Step does.
@@ -184,6 +191,8 @@ type Pilot struct {
 
 	departing time.Duration // since when a voter has been leaving; -1 while none is
 	lacking   time.Duration // since when standbys have been missing; -1 while none is
+	late      time.Duration // since when the leader has been late beside a prompt voter; -1 while it is not
+	attempts  int           // attempts to hand over for that reason
 	yielding  uint64        // a sole voter that is to lose its vote to the one promoted beside it
 	former    []string      // names that lost their seats under this leader, at most maxFormer
 }
@@ -204,7 +213,7 @@ func New(set Settings) *Pilot {
 		set.Slack = usualSlack
 	}
 	set.TransferTimeout = cmp.Or(set.TransferTimeout, handing)
-	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}, departing: -1, lacking: -1}
+	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}, departing: -1, lacking: -1, late: -1}
 }
 
 // Next returns the next step. The rules are asked in the order of what is most urgent,
@@ -217,7 +226,7 @@ func (p *Pilot) Next(v *View) Step {
 		return Step{Soon: true, Why: changing}
 	}
 	var hindered Step
-	for _, rule := range []func(*View) Step{p.shrink, p.replace, p.release, p.grow, p.prune, p.invite, p.stepDown, p.even} {
+	for _, rule := range []func(*View) Step{p.shrink, p.replace, p.release, p.grow, p.prune, p.invite, p.stepDown, p.handOverIfLate, p.even} {
 		s := rule(v)
 		if s.Kind != Wait {
 			return s

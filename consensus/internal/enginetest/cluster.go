@@ -20,6 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/engine"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -88,6 +89,7 @@ type Cluster struct {
 	Gossip *board
 	boots  atomic.Uint64
 	pace   config.Pace
+	loaded bool // its nodes can be made late
 	Nodes  []*Node
 }
 
@@ -98,6 +100,7 @@ type Node struct {
 	Addr    string
 	FS      *vfs.Mem // nil: the operating system's, in dir
 	Engine  *engine.Engine
+	Load    lagtest.Load // takes effect in a cluster from NewLoaded
 	Session command.SessionID
 	Seq     uint64
 }
@@ -105,6 +108,13 @@ type Node struct {
 // New starts n nodes on a network in memory. Each change edits a node's configuration first.
 func New(t testing.TB, n int, change ...func(i int, c *config.Config)) *Cluster {
 	c := &Cluster{T: t, Net: memnet.New(1), pace: config.Fast, Gossip: newBoard()}
+	c.add(n, change...)
+	return c
+}
+
+// NewLoaded is New at the default pace, with nodes that Node.Load makes late.
+func NewLoaded(t testing.TB, n int, change ...func(i int, c *config.Config)) *Cluster {
+	c := &Cluster{T: t, Net: memnet.New(1), pace: config.LAN, loaded: true, Gossip: newBoard()}
 	c.add(n, change...)
 	return c
 }
@@ -134,6 +144,9 @@ func (n *Node) Start() {
 		conn, err = net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	}
 	require.NoError(c.T, err)
+	if c.loaded {
+		conn = n.Load.Wrap(conn)
+	}
 	addr := conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	n.Config.Boot = c.boots.Add(1)
 	if n.Config.Logger == nil {

@@ -70,7 +70,8 @@ func (v *Voter) steer(ctx context.Context) {
 func (v *Voter) govern(ctx context.Context, o *office) {
 	cfg := v.cfg
 	a := &autopilot{voter: v, office: o, began: time.Now(), pilot: voters.New(voters.Settings{
-		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter, TransferTimeout: 5 * v.pace.ElectionTimeout()})}
+		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter, TransferTimeout: 5 * v.pace.ElectionTimeout(),
+		Restraint: &v.restraint})}
 	brisk := time.Now().Add(lookBrisk)
 	for {
 		changed := cfg.Roster.Changed()
@@ -136,12 +137,14 @@ func (v *Voter) outlook() (*voters.View, uint64) {
 		// Without a group the view is still that of a follower: nothing may be planned on it.
 		Busy: look.busy || look.group == nil,
 	}
+	_, out.Delay = v.cfg.Transport.SchedulingDelay()
 	for _, s := range seats.All {
 		// Raft takes whom it has just added for active. Only who has
 		// acknowledged an entry has been heard.
 		at := look.group[s.ID]
 		out.Seats = append(out.Seats, voters.Seat{
 			ID: s.ID, Name: s.Name, Zone: s.Zone, Durable: s.Durable, Voter: s.Voter, Match: at.match, Active: at.active && at.match > 0, Heard: at.heard,
+			ReportsDelay: at.reportsDelay, Delay: at.delay,
 		})
 	}
 	cfg := v.cfg

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/wal"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -208,7 +209,7 @@ func (t *transfer) needless() bool {
 
 // try offers the snapshot on a stream of its own and brings what is missing.
 func (t *transfer) try(ctx context.Context) error {
-	opening, opened := context.WithTimeout(ctx, 2*time.Second)
+	opening, opened := context.WithTimeout(ctx, lag.Stretch(t.voter.cfg.Transport, 2*time.Second))
 	st, err := t.voter.cfg.Transport.Open(opening, t.to.name, transport.ClassBulk)
 	opened()
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -56,8 +56,8 @@ func (v *Voter) run(ctx context.Context) {
 		case <-timer.C:
 			wake = time.Time{}
 		case <-v.bell:
+			lag.Yield()
 		}
-		mailbox.Yield()
 		v.pass(time.Now())
 		v.take()
 		v.work()

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -44,6 +45,7 @@ func (v *Voter) pass(now time.Time) {
 	if late := passed - l.rest; late >= v.pace.Election {
 		v.stall.excuse(time.Duration(late) * v.pace.Tick)
 	}
+	l.rep.Late(uint64(v.delay()), max(0, passed-l.rest))
 	v.tick(min(passed, l.rest))
 }
 
@@ -51,7 +53,7 @@ func (v *Voter) pass(now time.Time) {
 //
 // With asynchronous storage a leader whose disk hangs goes on with its heartbeats and
 // is never replaced. So a write that takes too long costs it the leadership (protocol
-// 8), with the figures of LAN:
+// 8), with the figures of LAN on an idle host. A busy one adds an allowance for its scheduling delay.
 //
 //	  0 ms  a write begins
 //	500 ms  DiskStall: the leadership is offered to the follower that lacks least
@@ -64,7 +66,7 @@ func (v *Voter) tick(n int) {
 	l.ticks += uint64(n)
 	l.silent += n
 	l.busy = false
-	stuck := v.stall.age() > v.pace.DiskStall || v.poisoned()
+	stuck := v.stall.age() > v.pace.DiskStall+lag.Allowance(v.delay(), diskWaits) || v.poisoned()
 	switch {
 	case l.sealed:
 	case !stuck:
@@ -109,12 +111,12 @@ func (v *Voter) silence() {
 
 // transfer hands the leadership to the follower that lacks least.
 func (v *Voter) transfer() {
-	best, lag := uint64(0), uint64(0)
+	best, least := uint64(0), uint64(0)
 	var now view
 	v.followers(&now)
 	for id, behind := range now.lag {
-		if best == 0 || behind < lag || behind == lag && id < best {
-			best, lag = id, behind
+		if best == 0 || behind < least || behind == least && id < best {
+			best, least = id, behind
 		}
 	}
 	if best != 0 {
@@ -124,8 +126,8 @@ func (v *Voter) transfer() {
 
 // followers fills in, at the leader, what is known of the others: how far each has the
 // log, how many entries each live voter lacks, and up to where all have it, except those
-// that were not heard for deadTicks. Live is who was active within an election timeout:
-// raft clears its own flag at the end of each, so the flag alone would call everybody
+// that were not heard for deadTicks. Live is who was active within an election timeout
+// and the allowance for its and this node's scheduling delay. Raft clears its own flag at the end of each, so the flag alone would call everybody
 // dead for a moment.
 func (v *Voter) followers(view *view) {
 	l := &v.loop
@@ -155,10 +157,13 @@ func (v *Voter) followers(view *view) {
 			view.match = min(view.match, p.Match)
 		}
 		at, ever := l.active[id]
-		live := id == v.id || ever && l.ticks-at <= uint64(v.pace.Election)
+		ns, reported := l.rep.PeerDelay(id)
+		delay := time.Duration(ns)
+		live := id == v.id || ever && l.ticks-at <= uint64(v.pace.Election+v.ticksIn(v.allowance(delay)))
 		heard := live && at > l.since[id]+uint64(v.pace.Election)
-		view.group[id] = standing{match: p.Match, active: live, heard: heard}
+		view.group[id] = standing{match: p.Match, active: live, heard: heard, delay: delay, reportsDelay: reported}
 		if live && id != v.id && !p.IsLearner {
+			view.peerDelay = max(view.peerDelay, delay)
 			// It may have synced more than we have, because all disks write at the same time.
 			view.lag[id] = last - min(last, p.Match)
 		}
@@ -221,7 +226,7 @@ func (v *Voter) leaveOffice() {
 func (v *Voter) publish() {
 	l := &v.loop
 	now := &view{leader: l.lead, term: l.rep.Term(), elected: l.role == raft.StateLeader}
-	now.leaderSilent = !now.elected && l.silent >= 2*v.pace.Election
+	now.leaderSilent = !now.elected && l.silent >= 2*v.pace.Election+v.ticksIn(v.allowance(0))
 	now.queued = len(l.queued[replica.Writes]) + len(l.queued[replica.Bulk])
 	v.followers(now)
 	v.view.Store(now)

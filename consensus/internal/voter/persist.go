@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
@@ -29,7 +30,7 @@ func (v *Voter) persister(ctx context.Context) {
 		// A sync keeps its processor for as long as it takes, and what the loop has just given to
 		// the senders may be queued on that one: the followers would begin to write when the
 		// leader has ended, and not beside it (thesis of D. Ongaro, section 10.2.1).
-		mailbox.Yield()
+		lag.Yield()
 		msgs := v.appends.Take()
 		if len(msgs) == 0 {
 			continue

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
@@ -53,11 +53,12 @@ func (v *Voter) reader(ctx context.Context) {
 	var batch []*reading
 	for v.awaitReadings(ctx, len(batch) > 0, retry) {
 		// Callers that the last round has woken ask again at the same time: one round is enough for all.
-		mailbox.Yield()
+		lag.Yield()
 		batch = append(batch, v.reads.Take()...)
 		if len(batch) == 0 && !v.deaf.Load() {
 			continue
 		}
+		rounds.own, rounds.slowest = v.allowance(0), v.allowance(v.view.Load().peerDelay)
 		round, began := rounds.begin()
 		id := roundID(v.proposer, round)
 		// Whoever came before this order is served by this round; who comes later joins the next,
@@ -121,7 +122,7 @@ func (v *Voter) hearing(heard bool, lostSince *time.Time) {
 		*lostSince = time.Now()
 	// One lost round says nothing; an election timeout of them says that something is between us
 	// and the leader.
-	case time.Since(*lostSince) > v.pace.ElectionTimeout() && v.office() == nil && !v.deaf.Swap(true):
+	case time.Since(*lostSince) > v.pace.ElectionTimeout()+v.allowance(0) && v.office() == nil && !v.deaf.Swap(true):
 		v.hub.end() // watchers move at once instead of when they miss their marks
 		v.host.Wake()
 	}
@@ -130,12 +131,16 @@ func (v *Voter) hearing(heard bool, lostSince *time.Time) {
 // rounds knows for how long a round of this replica is worth waiting: twice as long as the
 // last one that was answered took. An answer that comes after its round was given up is
 // useless to its readings, but tells of a long way to the leader. Ways on which nobody wins
-// an election need no patience: what took longer than that came to a process that stood still.
+// an election need no patience: what took longer than that came to a process that stood still,
+// unless a scheduling delay explains it.
 type rounds struct {
 	least time.Duration
 	last  uint64
 	began [32]time.Time // of the last rounds, by number
 	took  time.Duration
+
+	// Allowances for the scheduling delay: this process's, and the longest among the voters.
+	own, slowest time.Duration
 }
 
 func (r *rounds) begin() (round uint64, now time.Time) {
@@ -148,14 +153,14 @@ func (r *rounds) begin() (round uint64, now time.Time) {
 // hear takes the answer to a round and reports whether it is the last one.
 func (r *rounds) hear(round uint64) bool {
 	if r.last-round < uint64(len(r.began)) {
-		r.took = min(time.Since(r.began[round%uint64(len(r.began))]), 4*r.least)
+		r.took = min(time.Since(r.began[round%uint64(len(r.began))]), 4*r.least+r.slowest)
 	}
 	return round == r.last
 }
 
 // left is how much longer the last round is waited for.
 func (r *rounds) left() time.Duration {
-	return max(r.least, 2*r.took) - time.Since(r.began[r.last%uint64(len(r.began))])
+	return max(r.least+r.own, 2*r.took) - time.Since(r.began[r.last%uint64(len(r.began))])
 }
 
 // awaitRound waits for the last round only. An answer to one before it says how long the way is,
@@ -182,7 +187,7 @@ func (v *Voter) awaitRound(ctx context.Context, r *rounds, late *time.Timer) (in
 func (v *Voter) awaitApplied(ctx context.Context, index uint64, look *time.Timer) bool {
 	began := time.Now()
 	for v.applied.Load() < index {
-		if v.quiet.Load() || v.office() == nil && time.Since(began) > v.pace.ElectionTimeout()+time.Second {
+		if v.quiet.Load() || v.office() == nil && time.Since(began) > v.pace.ElectionTimeout()+time.Second+v.allowance(0) {
 			return false
 		}
 		look.Reset(v.pace.ElectionTimeout() / 4)

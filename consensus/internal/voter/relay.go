@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -46,7 +47,7 @@ func (srv *Server) relay(ctx context.Context, v *Voter, st *transport.Stream, he
 		defer cancel()
 		v.awaitOther(ctx, lead)
 	})
-	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	opening, opened := context.WithTimeout(ctx, lag.Stretch(srv.cfg.Transport, protocol.OpenTimeout))
 	// Aside, because a caller that does not read stops the leader's stream to us, too.
 	on, err := srv.cfg.Transport.OpenAside(opening, name, transport.ClassCommand)
 	opened()

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -158,7 +159,7 @@ func (v *Voter) forgotten(ctx context.Context, id uint64) bool {
 	if !slices.ContainsFunc(v.cfg.Roster.Peers(), func(p config.Peer) bool { return p.RaftID == id && p.Spoken }) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(v.cfg.Transport, protocol.RequestTimeout/2))
 	defer cancel()
 	return v.Barrier(ctx) == nil && v.MemberStatus(id) != MemberPresent
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -254,7 +255,7 @@ func (s *sender) write(ctx context.Context, buf *[]byte, msgs []*raftpb.Message)
 
 // open gives up soon, because what waits for it is worth less with every heartbeat.
 func (s *sender) open(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(s.voter.cfg.Transport, 2*time.Second))
 	defer cancel()
 	st, err := s.voter.cfg.Transport.Open(ctx, s.to.name, s.class)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -97,7 +98,7 @@ func (srv *Server) AnswerShortfall(ctx context.Context, from transport.Peer, req
 
 // silentVoters returns the raft ids of the other voters whose nodes do not answer a request.
 func (srv *Server) silentVoters(ctx context.Context, seats []command.Seat) []uint64 {
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout*3/4)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(srv.cfg.Transport, protocol.RequestTimeout*3/4))
 	defer cancel()
 	silent, hash := make([]uint64, len(seats)), srv.host.Hash()
 	var wg sync.WaitGroup

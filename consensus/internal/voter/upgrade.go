@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -163,7 +164,7 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 
 // confirmLevels asks the other seats for their build levels, and returns those that fall short.
 func (v *Voter) confirmLevels(ctx context.Context, seats []command.Seat, to int) []outcome.Blocker {
-	ctx, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, v.cfg.Pace.ElectionTimeout()))
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(v.cfg.Transport, max(protocol.RequestTimeout, v.cfg.Pace.ElectionTimeout())))
 	defer cancel()
 	found := make([]outcome.Blocker, len(seats))
 	var wg sync.WaitGroup

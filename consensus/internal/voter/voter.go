@@ -21,6 +21,7 @@ import (
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
+	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/internal/wal"
 )
 
@@ -44,16 +45,17 @@ const (
 //	3 a peer    what is for that peer        votes and heartbeats; entries; snapshots
 type Voter struct {
 	*env
-	genesis  *founding.Genesis
-	epoch    time.Time // zero of the leader's clock
-	id       uint64
-	proposer uint64 // our mark on the entries that we packed and on the read rounds that we began
-	hash     [protocol.HashSize]byte
-	pace     config.Pace
-	peers    peers
-	log      *wal.Log
-	aside    wal.Aside                        // the log as raft reads it: the loop's
-	conf     atomic.Pointer[raftpb.ConfState] // of the group, as the loop has it
+	genesis   *founding.Genesis
+	epoch     time.Time // zero of the leader's clock
+	id        uint64
+	proposer  uint64 // our mark on the entries that we packed and on the read rounds that we began
+	hash      [protocol.HashSize]byte
+	pace      config.Pace
+	peers     peers
+	restraint voters.Restraint // the autopilot's
+	log       *wal.Log
+	aside     wal.Aside                        // the log as raft reads it: the loop's
+	conf      atomic.Pointer[raftpb.ConfState] // of the group, as the loop has it
 
 	ctx    context.Context // ends at stop
 	cancel context.CancelFunc
@@ -148,14 +150,18 @@ type view struct {
 	busy    bool   // a change of the group is under way
 	match   uint64 // all voters have the log up to here; at the leader
 
-	leaderSilent bool // at a follower: nothing came from a leader for the longest election timeout
+	peerDelay    time.Duration // at the leader: the longest scheduling delay that a voter reports
+	leaderSilent bool          // at a follower: nothing came from a leader for the longest election timeout
 }
 
 // standing is how far a member of the group follows its leader.
 type standing struct {
 	match  uint64
-	active bool // within an election timeout
+	active bool // within an election timeout and the allowance for scheduling delay
 	heard  bool // and not only because raft takes a newcomer for active
+
+	delay        time.Duration // its scheduling delay, with reportsDelay
+	reportsDelay bool
 }
 
 func (v *Voter) office() *office { return v.seat.Load() }
