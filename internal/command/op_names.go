@@ -46,6 +46,7 @@ var opNames = [256]string{
 	OpDeleteQueue:   "delete_queue",
 	OpOverrideQueue: "override_queue",
 	OpReserve:       "reserve",
+	OpTurn:          "turn",
 	OpDelete:        "delete",
 }
 

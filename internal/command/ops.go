@@ -55,6 +55,8 @@ const (
 	OpReserve Op = 90 // body Reserve
 	OpDelete  Op = 91 // body Delete
 
+	OpTurn Op = 200 // body Turn
+
 	OpBucket Op = 125 // body Bucket
 
 	OpSubmitBatch Op = 190 // body Batch of Submit
@@ -119,6 +121,7 @@ var ops = [256]struct {
 	OpRestore:     {version.First, relieves},
 	OpReserve:     {version.Second, 0},
 	OpBucket:      {version.Third, takesOnce},
+	OpTurn:        {version.Fourth, 0},
 	OpDelete:      {version.Second, relieves},
 
 	OpQueue:         {version.First, onTasks | ofWorker},

@@ -34,8 +34,12 @@ const (
 	QueryLocks QueryKind = 5
 
 	// QueryKey reads the key Name. Body is a KeyEntry, Rev that of the whole state, also if it is
-	// NotFound.
+	// NotFound. From cluster version 4 on, N is KeyUnclaimed or KeyClaimed.
 	QueryKey QueryKind = 10
+
+	// QueryTurn asks for the place of the Turn with the ID Seq, which claims the key Name. Body is a
+	// TurnPlace. NotFound: this replica has no such claim.
+	QueryTurn QueryKind = 200
 
 	// QueryScan reads the keys that begin with Name. Body is a page of KeyList, Limit entries and
 	// 1 MiB at most. The next page is asked for with After and Rev of this one. Compacted: what

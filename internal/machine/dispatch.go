@@ -154,12 +154,15 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 				m.tasks.FreeExpiredKeys(&a.Step, c.Submits[i].Queue, c.Submits[i].Tasks)
 			}
 			r := m.keys.txn(a, c)
+			m.turns.Use(s.ID, c.Checks, a.Clock)
 			if r.Code == command.OK {
 				m.onceKeys.voidLatches(c)
 			}
 			c.Submits = nil // their payloads alias the log entry
 			return r
 		})
+	case command.OpTurn:
+		return table.Run(in, func(c *command.Turn) command.Result { return m.claimTurn(a, s, c) })
 	case command.OpReserve:
 		return table.Run(in, func(c *command.Reserve) command.Result { return m.keys.reserve(a, c) })
 	case command.OpDelete:
@@ -235,7 +238,9 @@ func (m *Machine) Query(q *command.Query) command.Result {
 	case command.QuerySessions:
 		return m.sessions.list(q, m.clock)
 	case command.QueryKey:
-		return m.keys.query(q, m.lapseAt(m.clock), m.LastRev)
+		return m.queryKey(q)
+	case command.QueryTurn:
+		return m.turns.Query(q)
 	case command.QueryScan, command.QueryChildren:
 		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.LastRev)
 	case command.QueryRange:

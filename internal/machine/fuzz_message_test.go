@@ -30,7 +30,7 @@ var travelling = []command.Message{
 	&command.Seat{}, &command.SeatRecord{}, &command.Bounds{}, &command.Restore{}, &command.OnceKey{}, &command.Cmd{}, &command.Stamp{}, &command.Result{}, &command.Event{},
 	&command.Bucket{}, &command.BucketEntry{}, &command.BucketList{}, &command.LimiterEntry{}, &command.LimiterList{}, &command.CounterEntry{}, &command.CounterList{},
 	&command.Summary{}, &command.NameSummary{}, &command.QueueSummary{}, &command.Limit{}, &command.Take{}, &command.Taken{}, &command.SetLimit{}, &command.Allowance{}, &command.Lend{}, &command.SetVersion{},
-	&command.Reserve{}, &command.Delete{}, &command.BoundUsage{}, &command.CronRecord{}, &command.WallClock{},
+	&command.Reserve{}, &command.Turn{}, &command.TurnPlace{}, &command.Delete{}, &command.BoundUsage{}, &command.CronRecord{}, &command.WallClock{},
 	&command.CronDefinition{}, &command.CronRunner{}, &command.CronRequest{}, &command.TaskWait{}, &command.TaskDetails{}, &command.TaskFailure{}, &command.TaskProgress{}, &command.RunNow{}, &command.Declaration{}, &command.SettingsChange{},
 }
 

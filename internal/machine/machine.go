@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/internal/machine/internal/limittable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/machine/internal/tasktable"
+	"github.com/clatter-go/clatter/internal/machine/internal/turntable"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -46,6 +47,8 @@ type Machine struct {
 	parts []part
 
 	halted *PanicError // see Err; not part of the state
+
+	turns turntable.Table // not part of the state
 
 	scratch scratch
 	spare   []command.Outcome // see Recycle; not part of the state

@@ -139,6 +139,12 @@ func (r *Request) onData(c *command.Cmd) bool {
 		var m command.Txn
 		r.decode(c, &m)
 		r.txn(&m)
+	case command.OpTurn: // a claim delays other writers, which a reader must not do
+		var m command.Turn
+		r.decode(c, &m)
+		for _, key := range m.Keys {
+			r.name(Write, Key, key)
+		}
 	case command.OpReserve:
 		var m command.Reserve
 		r.decode(c, &m)

@@ -54,6 +54,7 @@ var decisions = map[string]map[string]string{
 	"Guard":       {judged: "Space Name Hold", ownState: "Token"},
 	"Check":       {judged: "Key", within: "Rev"},
 	"KeyOp":       {judged: "Kind Key Session WantOld", within: "Value TTL RealTime"},
+	"Turn":        {judged: "Keys", ownState: "ID", within: "Length Again"},
 	"Reserve":     {judged: "Guard Key"},
 	"Delete":      {judged: "Kind Name"},
 	"Add":         {judged: "Name", within: "Delta"},

@@ -90,6 +90,7 @@ var commands = []struct {
 		Submits: []command.Submit{{Queue: "q", Tasks: []command.TaskSpec{{After: []command.TaskID{9}}}}},
 	}, "write key p, write key d, read key d, write key s/*, read key c, read election g, write queue q, ephemeral 3, guard 4, tasks [9]"},
 	{command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: 99, Key: "p"}}}, "refused"},
+	{command.OpTurn, &command.Turn{Keys: []string{"a", "b"}}, "write key a, write key b"},
 	{command.OpReserve, &command.Reserve{Guard: guard, Key: "k"}, "write key k, read election g, guard 4"},
 	{command.OpDelete, &command.Delete{Kind: command.RecordCounter, Name: "a"}, "write counter a"},
 	{command.OpDelete, &command.Delete{Kind: command.RecordDirectory, Name: "a/"}, "write key a/*"},
@@ -212,8 +213,8 @@ func TestEveryQueryHasAVerdict(t *testing.T) {
 		command.QueryKey: "read key a", command.QueryScan: "read key a*", command.QueryChildren: "read key a*", command.QueryHistory: "read key a*",
 		command.QueryRange: "read key a*", command.QueryCounters: "read counter a*", command.QueryLimiters: "read limiter a*", command.QueryBuckets: "read limiter a",
 		command.QueryCounter: "read counter a", command.QueryTask: "read queue a", command.QueryStats: "read queue a", command.QueryTasks: "read queue a",
-		command.QueryNewestTasks: "read queue a",
-		command.QuerySchedule:    "read queue a", command.QueryClaims: "work queue a, queried 3", command.QueryQueues: "read queue a*", command.QueryVersion: "",
+		command.QueryNewestTasks: "read queue a", command.QueryTurn: "read key a",
+		command.QuerySchedule: "read queue a", command.QueryClaims: "work queue a, queried 3", command.QueryQueues: "read queue a*", command.QueryVersion: "",
 	}
 	for _, kind := range constants(t, "QueryKind") {
 		assert.Contains(t, want, command.QueryKind(kind), "describe the query in query.go, and add it here")

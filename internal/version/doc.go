@@ -45,6 +45,8 @@
 //   - A backup brings no lock delays. A new cluster that restores its store waits as a whole for leases
 //     and delays of up to 70 s, and frees other locks early.
 //   - RevokeUnsafe does not end a lock delay that is already running.
+//   - Transactions on a contended key do not take turns, so the node nearest to the leader can starve
+//     the others.
 //   - At version 3, a restore that a node of the third release sends may be refused if the backup has
 //     a schedule. Send it from a newer node.
 //

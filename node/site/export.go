@@ -61,12 +61,12 @@ var (
 	exportableOps = []command.Op{
 		command.OpOpenSession, command.OpKeepAlive, command.OpCloseSession, command.OpAcknowledge,
 		command.OpAcquire, command.OpCancelWait, command.OpRelease, command.OpAnnounce, command.OpDowngrade,
-		command.OpTxn, command.OpReserve, command.OpDelete, command.OpAdd, command.OpSwapCounter, command.OpIDBlock,
+		command.OpTxn, command.OpTurn, command.OpReserve, command.OpDelete, command.OpAdd, command.OpSwapCounter, command.OpIDBlock,
 		command.OpSubmit, command.OpCancelTask, command.OpCloseGroup,
 	}
 	exportableQueries = []command.QueryKind{
 		command.QueryLock, command.QueryWait, command.QuerySession, command.QueryKey, command.QueryScan, command.QueryChildren,
-		command.QueryRange, command.QueryHistory, command.QueryCounter, command.QueryTask, command.QueryVersion,
+		command.QueryRange, command.QueryHistory, command.QueryCounter, command.QueryTask, command.QueryVersion, command.QueryTurn,
 	}
 )
 

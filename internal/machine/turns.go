@@ -1,0 +1,25 @@
+package machine
+
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// claimTurn carries out a Turn. Its answer is hashed, so it must not depend on m.turns.
+func (m *Machine) claimTurn(a *apply, s *session, c *command.Turn) command.Result {
+	if why := c.Problem(); why != "" {
+		return table.Invalid(why)
+	}
+	m.turns.Claim(s.ID, c, a.Clock)
+	return command.Result{}
+}
+
+// queryKey answers QueryKey. The answer also says whether the key is contended, so that a transaction
+// needs no further request to find out.
+func (m *Machine) queryKey(q *command.Query) command.Result {
+	r := m.keys.query(q, m.lapseAt(m.clock), m.LastRev)
+	if m.Version() >= command.OpTurn.Since() {
+		r.N = m.turns.Mark(q.Name)
+	}
+	return r
+}
