@@ -161,7 +161,8 @@ func (b *Barrier) agree(ctx context.Context) error {
 		return err
 	})
 	// There is no place yet, and a Retry that brings the state through would pass for having entered.
-	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
+	// Enter also promises ErrNoQuorum whenever the caller was not counted.
+	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil || errors.Is(err, consensus.ErrContended) {
 		return b.keeper.Unserved(ctx)
 	}
 	return err

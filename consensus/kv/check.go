@@ -2,9 +2,7 @@ package kv
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
@@ -23,17 +21,21 @@ func Check(ctx context.Context, k *KV, fn func(*Tx) error) error {
 	if fn == nil {
 		return fmt.Errorf("check a transaction: %w: its function is nil", consensus.ErrInvalid)
 	}
-	for conflicts := 0; ; conflicts++ {
-		began := time.Now()
-		tx := &Tx{ctx: ctx, kv: k, reads: map[string]seen{}}
+	c := contention{kv: k}
+	defer c.end()
+	for {
+		tx := c.begin(ctx)
 		txn, err := tx.run(fn, &request{free: true})
 		if err != nil || len(txn.Checks) == len(tx.reads) {
-			return err
+			return c.explain(ctx, err)
 		}
 		_, err = send(ctx, k, request{free: true}, &command.Txn{Checks: txn.Checks}, last)
-		if c, ok := errors.AsType[*conflict](err); !ok || c.place >= len(tx.reads) {
+		key := tx.changedRead(txn, err)
+		if key == "" {
+			return c.explain(ctx, err)
+		}
+		if err := c.retry(ctx, tx, key); err != nil {
 			return err
 		}
-		giveWay(ctx, conflicts, time.Since(began))
 	}
 }

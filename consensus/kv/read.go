@@ -87,28 +87,33 @@ func (r *read) staleness() consensus.Staleness {
 
 // Get reads a key. [ErrNotFound] if it does not exist.
 func (k *KV) Get(ctx context.Context, key string, opts ...ReadOption) (Entry, error) {
-	r := state(opts)
+	e, _, err := k.get(ctx, key, state(opts))
+	return e, err
+}
+
+// get also returns whether others are queued for the key; see [command.KeyClaimed].
+func (k *KV) get(ctx context.Context, key string, r read) (_ Entry, mark uint8, _ error) {
 	if r.bad == nil {
 		r.bad = k.named(key)
 	}
 	if r.bad != nil {
-		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), r.bad)
+		return Entry{}, 0, fmt.Errorf("get %s: %w", display.Quote(key), r.bad)
 	}
 	res, err := k.keeper.QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: k.prefix + key}, r.staleness())
 	if err != nil {
-		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), err)
+		return Entry{}, 0, fmt.Errorf("get %s: %w", display.Quote(key), err)
 	}
 	var e command.KeyEntry
 	switch res.Code {
 	case command.OK:
 		if err := command.Decode(res.Body, &e); err != nil {
-			return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), err)
+			return Entry{}, 0, fmt.Errorf("get %s: %w", display.Quote(key), err)
 		}
-		return k.entry(e), nil
+		return k.entry(e), uint8(res.N), nil
 	case command.NotFound:
-		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
+		return Entry{}, uint8(res.N), fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 	}
-	return Entry{}, session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)
+	return Entry{}, 0, session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)
 }
 
 // Scan yields the entries whose keys begin with prefix, sorted by key, as they all

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
@@ -29,6 +27,7 @@ type Tx struct {
 type seen struct {
 	entry Entry
 	err   error // nil or ErrNotFound
+	mark  uint8 // whether others were queued for the key; 0 if the cluster has no turns
 }
 
 // TxnOption is an option of Txn.
@@ -40,6 +39,10 @@ type TxnOption interface{ txn(*request) }
 // that is not repeated has read was all there at one moment; so it is for one that fails, unless
 // the cluster cannot be asked any more or it has read more than [MaxOps] keys.
 // The revision is that of the last change, 0 if there was none.
+//
+// From cluster version 4 on, nodes whose transactions keep conflicting take turns, so that each gets
+// an equal share of the commits. If ctx ends after conflicts, the error counts them and names the key.
+// It is [consensus.ErrContended] if nothing happened and no quorum was missing.
 //
 // Tasks can be submitted with it, all or none: see workqueue.InTx.
 //
@@ -59,45 +62,51 @@ func (k *KV) Txn(ctx context.Context, fn func(*Tx) error, opts ...TxnOption) (Re
 		}
 		o.txn(&r)
 	}
-	for conflicts := 0; ; conflicts++ {
-		began := time.Now()
-		tx := &Tx{ctx: ctx, kv: k, reads: map[string]seen{}}
-		txn, err := tx.run(fn, &r)
-		if err != nil && tx.outdated() {
-			giveWay(ctx, conflicts, time.Since(began))
-			continue
+	c := contention{kv: k}
+	defer c.end()
+	for {
+		tx := c.begin(ctx)
+		rev, key, err := tx.attempt(fn, &r, &c)
+		if key == "" {
+			return rev, c.explain(ctx, err)
 		}
-		if err != nil {
-			return tx.earlier(r, err)
+		if err := c.retry(ctx, tx, key); err != nil {
+			return 0, err
 		}
-		// One read alone was true at its moment. Whether several were at the same one, only the
-		// cluster can say.
-		if r.once == nil && len(tx.writes) == 0 && len(tx.reads) < 2 && len(tx.tasks) == 0 {
-			return 0, nil
-		}
-		rev, err := send(ctx, k, r, txn, last)
-		// The reads are the first conditions. One behind them is a demand of fn, and no reason to
-		// run it again.
-		if c, ok := errors.AsType[*conflict](err); !ok || c.place >= len(tx.reads) {
-			return rev, err
-		}
-		giveWay(ctx, conflicts, time.Since(began))
 	}
 }
 
-// giveWay waits before a transaction that had as many conflicts before this one runs again, for up to
-// twice as long each time. Of many that change one key only one gets on at a time: if all others
-// ran again at once, a thousand would need half a million runs.
-func giveWay(ctx context.Context, conflicts int, took time.Duration) {
-	if conflicts == 0 { // mostly there is one other
-		return
+// attempt runs fn once and commits what it wrote. If fn must run again, it returns the key that is
+// the reason.
+func (tx *Tx) attempt(fn func(*Tx) error, r *request, c *contention) (rev Rev, contended string, err error) {
+	txn, err := tx.run(fn, r)
+	if err != nil {
+		if key := tx.outdated(); key != "" {
+			return 0, key, nil
+		}
+		rev, err = tx.earlier(*r, err)
+		return rev, "", err
 	}
-	wait := time.NewTimer(rand.N(1 + min(took<<min(conflicts, 10), time.Second)))
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-	case <-ctx.Done(): // the next run says so
+	// One read alone was true at its moment. Whether several were at the same one, only the
+	// cluster can say.
+	if r.once == nil && len(tx.writes) == 0 && len(tx.reads) < 2 && len(tx.tasks) == 0 {
+		return 0, "", nil
 	}
+	if key := c.claimed(tx); key != "" {
+		return 0, key, nil
+	}
+	rev, err = send(tx.ctx, tx.kv, *r, txn, last)
+	c.committed = err == nil
+	return rev, tx.changedRead(txn, err), err
+}
+
+// changedRead returns the key of the read that made txn fail, or "". The reads are the first
+// conditions. One behind them is a demand of the function, and no reason to run it again.
+func (tx *Tx) changedRead(txn *command.Txn, err error) string {
+	if c, ok := errors.AsType[*conflict](err); ok && c.place >= 0 && c.place < len(tx.reads) {
+		return txn.Checks[c.place].Key
+	}
+	return ""
 }
 
 // run makes a transaction of what fn reads and writes.
@@ -122,15 +131,18 @@ func (tx *Tx) checks() []command.Check {
 	return all
 }
 
-// outdated asks whether one of several keys has changed since a run that failed has read it: its
-// error may then be about a state that never was. Without an answer the error stands.
-func (tx *Tx) outdated() bool {
+// outdated returns one of several keys that has changed since a run that failed has read it, or "".
+// The run's error may then be about a state that never was. Without an answer the error stands.
+func (tx *Tx) outdated() string {
 	if len(tx.reads) < 2 || len(tx.reads) > MaxOps || tx.unread != nil {
-		return false
+		return ""
 	}
-	_, err := send(tx.ctx, tx.kv, request{free: true}, &command.Txn{Checks: tx.checks()}, last)
-	_, changed := errors.AsType[*conflict](err)
-	return changed && tx.ctx.Err() == nil
+	txn := &command.Txn{Checks: tx.checks()}
+	_, err := send(tx.ctx, tx.kv, request{free: true}, txn, last)
+	if tx.ctx.Err() != nil {
+		return ""
+	}
+	return tx.changedRead(txn, err)
 }
 
 // earlier is the outcome of a transaction that cannot be made. With a OnceKey that may be so
@@ -179,9 +191,9 @@ func (tx *Tx) Get(key string) (Entry, error) {
 		was.entry.Value = bytes.Clone(was.entry.Value)
 		return was.entry, was.err
 	}
-	e, err := tx.kv.Get(tx.ctx, key)
+	e, mark, err := tx.kv.get(tx.ctx, key, read{})
 	if err == nil || errors.Is(err, ErrNotFound) {
-		tx.reads[full] = seen{e, err}
+		tx.reads[full] = seen{e, err, mark}
 		e.Value = bytes.Clone(e.Value)
 	} else if tx.unread == nil {
 		tx.unread = err

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/internal/turn"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/suspend"
@@ -57,9 +58,12 @@ type Keeper struct {
 	checks sync.WaitGroup // health checks, which may not end
 
 	resuming turns
+	turns    *turn.Queues
 
 	locks   atomic.Pointer[LockCache] // nil until a lock needs it
 	flushBy atomic.Pointer[time.Time] // see flushLocks
+
+	nextLateWarning atomic.Int64 // owner's clock; see warnOfDelay
 
 	mu      sync.Mutex // guards what follows; no method of a Session is called under it
 	open    agenda
@@ -87,6 +91,7 @@ func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 		asleep: suspend.Meter(), wake: make(chan struct{}, 1), running: map[command.SessionID]*tally{},
 		drain: drain{stopping: make(chan struct{}), closing: make(chan struct{})},
 	}
+	k.turns = turn.NewQueues(claimer{k})
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k
 }

@@ -1,0 +1,126 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+const (
+	// MaxAttempt is the longest attempt that fits into a turn. A slower one would only stall the others.
+	MaxAttempt = time.Duration(command.MaxTurn)
+
+	// lengthStep is the shortest turn. Lengths are multiples of it, so that a claim seldom changes.
+	lengthStep = 250 * time.Millisecond
+	// deniedFor is how long a node claims only keys that it writes after it was refused another.
+	deniedFor = time.Minute
+)
+
+// Attempt describes the attempt of a transaction that met a conflict.
+type Attempt struct {
+	Written []string // the keys that it read and writes, sorted
+	Changed []string // other keys that it read and that have caused conflicts
+	Took    time.Duration
+}
+
+// Caller is one call's place in the queues. The zero value has none.
+type Caller struct {
+	queues *Queues
+	queue  *queue
+	turn   *time.Timer // frees the queue's slot when the turn is over; nil unless the caller has it
+}
+
+// Recent reports whether this node has just taken turns for such an attempt.
+func (qs *Queues) Recent(a Attempt) bool {
+	keys := qs.keys(a)
+	return len(keys) > 0 && qs.has(keys[0])
+}
+
+// keys returns the sorted keys to claim. A claim delays writers, so it needs permission to write.
+func (qs *Queues) keys(a Attempt) []string {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if len(a.Changed) == 0 || time.Since(qs.denied) < deniedFor {
+		return a.Written
+	}
+	keys := slices.Concat(a.Written, a.Changed)
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// Wait waits until it is the caller's turn to repeat an attempt. It returns false if ctx ends first
+// or no turn can be had. [Caller.Done] must be called in either case.
+func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) bool {
+	c.release(false)
+	keys := qs.keys(a)
+	if len(keys) == 0 || a.Took > MaxAttempt {
+		return false
+	}
+	if c.queue == nil {
+		c.queues, c.queue = qs, qs.join(keys[0])
+	}
+	q, crowded := c.queue, false
+	select {
+	case q.slot <- struct{}{}:
+	default:
+		crowded = true
+		select {
+		case q.slot <- struct{}{}:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	// A turn may have to cover a first run, the wait for the turn and a second run.
+	length := min((4*a.Took+lengthStep/2).Truncate(lengthStep)+lengthStep, MaxAttempt)
+	if !qs.await(ctx, q, command.Turn{ID: q.id, Keys: keys, Length: uint64(length), Again: crowded}, len(a.Written) > 0) {
+		<-q.slot
+		return false
+	}
+	c.turn = time.AfterFunc(length, func() { <-q.slot })
+	return true
+}
+
+// Done ends the call. committed says that its last attempt was committed, and took how long that was.
+func (c *Caller) Done(committed bool, took time.Duration) {
+	if c.queue == nil {
+		return
+	}
+	c.release(committed)
+	linger := time.Duration(0)
+	if committed { // long enough for the first attempt of the caller's next call
+		linger = min(2*took+time.Millisecond, MaxAttempt)
+	}
+	c.queues.leave(c.queue, linger)
+	c.queue = nil
+}
+
+// release passes the slot on, unless the end of the turn has done so.
+func (c *Caller) release(committed bool) {
+	if c.turn != nil && c.turn.Stop() {
+		c.queues.mu.Lock()
+		if committed && !c.queue.claim.Again {
+			c.queue.claim = command.Turn{}
+		}
+		c.queues.mu.Unlock()
+		<-c.queue.slot
+	}
+	c.turn = nil
+}
+
+// send queues or changes a claim, and reports whether the cluster has accepted the command.
+func (qs *Queues) send(ctx context.Context, q *queue, claim *command.Turn) bool {
+	err := qs.cluster.Claim(ctx, claim)
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	switch {
+	case err == nil, errors.Is(err, outcome.ErrUnknown):
+		q.claim = *claim
+	case errors.Is(err, outcome.ErrDenied):
+		qs.denied = time.Now()
+	}
+	return err == nil
+}

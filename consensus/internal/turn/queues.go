@@ -1,0 +1,101 @@
+// Package turn lets a node's transactions take turns with those of other nodes at contended keys.
+//
+// The cluster queues one claim for each node and key (see [command.Turn]), and the node's callers
+// queue for that claim. Every node therefore gets the same share, however many callers it has and
+// however far it is from the leader. Turns only advise: whatever goes wrong here, a transaction
+// still commits only if what it read is unchanged.
+package turn
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// Cluster is what turns need of a node's sessions.
+type Cluster interface {
+	// Claim sends a claim in the session that transactions use.
+	Claim(ctx context.Context, claim *command.Turn) error
+	Query(ctx context.Context, q *command.Query) (command.Result, error)
+	// Go runs fn in the background, unless the node is closed.
+	Go(fn func(context.Context))
+}
+
+// Queues has a node's queues for the keys that are contended at present.
+type Queues struct {
+	cluster Cluster
+
+	mu     sync.Mutex // also guards the fields of each queue
+	byKey  map[string]*queue
+	denied time.Time // when a claim was last refused for lack of a permission
+}
+
+// queue has the callers that share one claim. It outlives the last of them for a moment, so that a
+// caller in a loop keeps the node's place. Without that, a distant node would rejoin the cluster's
+// queue only after the nearer ones had had many turns.
+type queue struct {
+	key  string
+	id   uint64
+	slot chan struct{} // full while a caller waits for the node's turn or uses it
+
+	callers int
+	idle    *time.Timer  // removes the queue; set while it has no callers
+	reused  bool         // it has had more than one caller
+	rivals  bool         // the last wait met other claims
+	claim   command.Turn // what the cluster may have queued; without keys if nothing
+}
+
+// NewQueues returns the queues of a node.
+func NewQueues(c Cluster) *Queues { return &Queues{cluster: c, byKey: map[string]*queue{}} }
+
+func (qs *Queues) has(key string) bool {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	return qs.byKey[key] != nil
+}
+
+func (qs *Queues) join(key string) *queue {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q, exists := qs.byKey[key]
+	if !exists {
+		q = &queue{key: key, id: rand.Uint64(), slot: make(chan struct{}, 1)}
+		qs.byKey[key] = q
+	}
+	if q.idle != nil {
+		q.idle.Stop()
+		q.idle = nil
+	}
+	q.callers++
+	q.reused = exists
+	return q
+}
+
+// leave removes a caller. If no other has come after linger, the queue ends and its claim is withdrawn.
+func (qs *Queues) leave(q *queue, linger time.Duration) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if q.callers--; q.callers > 0 {
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(linger, func() {
+		qs.mu.Lock()
+		unused, claimed := q.idle == timer, len(q.claim.Keys) > 0
+		if unused {
+			delete(qs.byKey, q.key)
+		}
+		qs.mu.Unlock()
+		if unused && claimed {
+			qs.cluster.Go(func(ctx context.Context) {
+				ctx, cancel := context.WithTimeout(ctx, command.MaxTurn)
+				defer cancel()
+				_ = qs.cluster.Claim(ctx, &command.Turn{ID: q.id}) // if this fails, the turn runs out
+			})
+		}
+	})
+	q.idle = timer
+}
