@@ -59,7 +59,7 @@ func (d *dashboard) addToCounter(ctx context.Context, a arguments) (string, erro
 func (d *dashboard) setCounter(ctx context.Context, a arguments) (string, error) {
 	value, err := inspect.ParseWhole("value", a.Amount)
 	if err == nil {
-		_, err = inspect.SetCounter(ctx, d.node.Counter(a.Name), value)
+		_, err = inspect.SetCounter(ctx, d.node.Counter(a.Name), a.Name, value)
 	}
 	if err == nil {
 		attach.Audit(ctx, d.node, audit.ChangeCounter, a.Name)

@@ -9,20 +9,31 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	calls "github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
+// repeatOnConflict calls attempt again while its write finds a newer record of the run. Turns would not
+// help here, because the rival is the run's worker, which writes without reading.
+func repeatOnConflict(ctx context.Context, id string, attempt func() error) error {
+	var conflicts calls.Conflicts
+	for {
+		if err := attempt(); !errors.Is(err, kv.ErrConflict) {
+			return conflicts.Explain(ctx, "change its record", err)
+		}
+		conflicts.Add("run", id)
+	}
+}
+
 // update calls change with a run's record, and again if the write that it makes finds a newer one.
 func (s *store) update(ctx context.Context, id string, change func(*record) error) error {
-	for {
+	return repeatOnConflict(ctx, id, func() error {
 		r, _, err := s.find(ctx, id)
-		if err == nil {
-			err = change(r)
-		}
-		if !errors.Is(err, kv.ErrConflict) {
+		if err != nil {
 			return err
 		}
-	}
+		return change(r)
+	})
 }
 
 func (s *store) abort(ctx context.Context, id, reason string, force bool) error {
@@ -92,18 +103,16 @@ func notStuck(r *record) error {
 
 // discard deletes a run that is stuck or damaged, or whose saga has no worker to make it stuck.
 func (s *store) discard(ctx context.Context, id string) error {
-	for {
+	return runError("discard", s.name, id, repeatOnConflict(ctx, id, func() error {
 		r, rev, err := s.find(ctx, id)
 		switch {
 		case errors.Is(err, ErrDamaged):
-			err = s.remove(ctx, id, rev)
+			return s.remove(ctx, id, rev)
 		case err == nil:
-			err = s.discardRecord(ctx, r)
+			return s.discardRecord(ctx, r)
 		}
-		if !errors.Is(err, kv.ErrConflict) {
-			return runError("discard", s.name, id, err)
-		}
-	}
+		return err
+	}))
 }
 
 func (s *store) discardRecord(ctx context.Context, r *record) error {

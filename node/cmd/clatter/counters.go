@@ -86,7 +86,7 @@ func (a *app) setCounter(ctx context.Context, n *node.Node, args []string) error
 	}
 	ctx, cancel := a.bounded(ctx)
 	defer cancel()
-	old, err := inspect.SetCounter(ctx, n.Counter(args[0]), value)
+	old, err := inspect.SetCounter(ctx, n.Counter(args[0]), args[0], value)
 	if err != nil {
 		return err
 	}

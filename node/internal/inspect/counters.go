@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // Counter is a row of a list of counters.
@@ -32,14 +33,20 @@ func (in *Inspector) Counters(ctx context.Context, prefix, after string, most in
 	return rows, next, nil
 }
 
-// SetCounter replaces the value of a counter, and returns the one that it had.
-func SetCounter(ctx context.Context, c *counter.Counter, value int64) (old int64, err error) {
-	for swapped := false; !swapped && err == nil; {
+// SetCounter replaces the value of the counter c, whose name is given for errors, and returns the
+// value that it had.
+func SetCounter(ctx context.Context, c *counter.Counter, name string, value int64) (old int64, err error) {
+	var conflicts outcome.Conflicts
+	for {
+		swapped := false
 		if old, err = c.Get(ctx); err == nil {
 			swapped, err = c.CompareAndSwap(ctx, old, value)
 		}
+		if swapped || err != nil {
+			return old, conflicts.Explain(ctx, "set a counter", err)
+		}
+		conflicts.Add("counter", name)
 	}
-	return old, err
 }
 
 // ParseWhole reads a decimal integer that an operator has typed.
