@@ -22,6 +22,8 @@
 //
 //   - Refused vote or pre-vote: Carries the applied index and its term. Raft ignores these fields
 //     there. An applied entry is committed and on disk.
+//   - MsgHeartbeatResp and answers to votes: Carry the sender's scheduling delay in RejectHint. Raft
+//     ignores the field there. It affects only how long the receiver waits, and who is asked to lead.
 //   - MsgReadIndex: Carries the follower's term in LogTerm. Raft ignores the field. Without it the
 //     leader uses heartbeats.
 //   - MsgAppResp: Context says that the follower has no watchers. Raft ignores the field. It affects
@@ -71,9 +73,9 @@
 //     sends what the follower lacks.
 //   - The answer to such an append, if its sender leads again: It acknowledges index 0, which says
 //     nothing. The follower also answers the probes of the present term.
-//   - A pre-vote from a higher ID with an equal log, within two ticks of the node's own: The other node
-//     grants this node's pre-vote, so the vote does not split. If this node cannot win, it grants the
-//     other's next one.
+//   - A pre-vote from a higher ID with an equal log, within two ticks and two scheduling delays of the
+//     node's own: The other node grants this node's pre-vote, so the vote does not split. If this node
+//     cannot win, it grants the other's next one.
 //   - An acknowledgement repeated within one tick: It is sent after that tick, so a probing leader gets
 //     its answer.
 //   - Messages beyond a queue's limit, or on a broken stream: Raft resends. A lost append is reported
@@ -82,6 +84,9 @@
 //   - All messages and ticks while the disk is stalled: The node looks crashed, and the others elect a
 //     leader.
 //   - Ticks missed while the process was paused: Timeouts only get longer. Reads use no lease.
+//   - Ticks that would end an election timeout, while a node is late: They resume after four scheduling
+//     delays, and 8 s at most. A leader without a quorum waits 1 s at least, and sends heartbeats only
+//     for reads meanwhile.
 //   - Malformed messages, forged senders, forwarded proposals and transfer requests: No correct peer
 //     sends them.
 //   - A snapshot offer made up to one election timeout after another snapshot was installed: The leader

@@ -13,6 +13,13 @@ type absence struct {
 	told  bool
 }
 
+// begin dates an absence back to when a link stopped taking calls.
+func (a *absence) begin(since time.Time) {
+	if a.since.IsZero() {
+		a.since = since
+	}
+}
+
 // note is called after each try to reach a leader that came to nothing.
 func (a *absence) note(c *Client) {
 	switch {

@@ -339,7 +339,8 @@ func (c *Client) Unserved(ctx context.Context) error { return outcome.NoQuorum(c
 func (c *Client) linked() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.link != nil
+	remote, _ := c.link.(*RemoteLink)
+	return c.link != nil && (remote == nil || remote.paused.Load() == nil)
 }
 
 // finish takes a call out of the books and wakes its caller. c.mu is held.

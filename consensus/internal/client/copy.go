@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -112,7 +113,7 @@ func (c *Client) copyFrom(ctx context.Context, from string, stale bool, to proto
 
 // fetch gets a copy from another voter.
 func (c *Client) fetch(ctx context.Context, from string, stale bool, state *spool) (*protocol.Copy, uint64, error) {
-	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	opening, opened := context.WithTimeout(ctx, lag.Stretch(c.cfg.Transport, protocol.OpenTimeout))
 	st, err := c.cfg.Transport.Open(opening, from, transport.ClassBulk)
 	opened()
 	if err != nil {

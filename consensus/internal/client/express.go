@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -55,7 +56,7 @@ func (l *RemoteLink) runExpress(ctx context.Context) {
 func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	opening, opened := context.WithTimeout(ctx, lag.Stretch(l.client.cfg.Transport, protocol.OpenTimeout))
 	st, err := l.client.cfg.Transport.Open(opening, l.Name, transport.ClassCommand)
 	opened()
 	if err != nil {
@@ -79,7 +80,7 @@ func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer cancel()
-		lane.write(ctx)
+		lane.write(ctx, l)
 	})
 	l.read(st)
 	cancel()

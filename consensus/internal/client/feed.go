@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -167,7 +168,7 @@ func (s *far) Close() {
 // out behind the greeting, so that nobody who begins a watch waits for the network.
 func (f *feed) run(ctx context.Context, c *Client) {
 	defer f.end()
-	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	opening, opened := context.WithTimeout(ctx, lag.Stretch(c.cfg.Transport, protocol.OpenTimeout))
 	st, err := c.cfg.Transport.Open(opening, f.to, transport.ClassWatch)
 	opened()
 	if err != nil {

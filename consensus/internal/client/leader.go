@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 func (c *Client) whoLeads(ctx context.Context, name string) ([]byte, error) {
@@ -17,7 +18,7 @@ func (c *Client) whoLeads(ctx context.Context, name string) ([]byte, error) {
 // askWhoLeads asks the voters but one, all at once: one of them that is dead would cost the others
 // a timeout. The compass takes what it hears of the highest term.
 func (c *Client) askWhoLeads(ctx context.Context, except string) {
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(c.cfg.Transport, protocol.RequestTimeout))
 	defer cancel()
 	c.eachVoter(except, func(name string) { c.learn(c.whoLeads(ctx, name)) })
 }

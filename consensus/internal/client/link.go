@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -46,7 +47,7 @@ const (
 //	it leads              the calls go there
 //	another one leads     the next link is to that one
 //	nothing for 100 ms    it is asked whether it is there, and the voters who leads or succeeds it
-//	nothing at all        a voter that reaches the leader is asked to pass the calls on (relay.go)
+//	nothing at all        the link is paused, until a voter that reaches the leader can pass the calls on (relay.go)
 func (c *Client) run(ctx context.Context) {
 	// A short first wait, because most changes of leader are over in one election; and a bounded
 	// longest one, because a node that waits a second after its leader came back is a second
@@ -128,6 +129,9 @@ func (c *Client) follow(ctx context.Context, to target) bool {
 	l := &RemoteLink{client: c, Name: to.name, Relayed: to.relay, refused: mailbox.NewSignal(), expressWanted: mailbox.NewSignal()}
 	l.out.Ready = mailbox.NewSignal()
 	up := c.followRemote(ctx, l)
+	if since := l.paused.Load(); since != nil {
+		c.absence.begin(*since)
+	}
 	_, leader, _ := c.compass.Read()
 	lost := l.way.Load() == wayLost || !l.spoke.Load()
 	switch {
@@ -160,7 +164,7 @@ func (c *Client) followRemote(ctx context.Context, l *RemoteLink) bool {
 		defer cancel()
 		c.lookOut(ctx, l)
 	})
-	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	opening, opened := context.WithTimeout(ctx, lag.Stretch(c.cfg.Transport, protocol.OpenTimeout))
 	st, err := c.cfg.Transport.Open(opening, l.Name, transport.ClassCommand)
 	opened()
 	if err != nil {
@@ -181,7 +185,7 @@ func (c *Client) followRemote(ctx context.Context, l *RemoteLink) bool {
 	c.notices.resync()
 	wg.Go(func() {
 		defer cancel()
-		l.write(ctx)
+		l.write(ctx, l)
 	})
 	wg.Go(func() {
 		defer cancel()
@@ -249,11 +253,11 @@ func (c *Client) lookOut(ctx context.Context, l *RemoteLink) {
 	}
 }
 
-// owed reports whether l has calls without an answer, or is not up yet.
-func (c *Client) owed(l link) bool {
+// owed reports whether l has calls without an answer, is not up yet, or is paused.
+func (c *Client) owed(l *RemoteLink) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.link != l || len(c.calls) > 0
+	return c.link != l || len(c.calls) > 0 || l.paused.Load() != nil
 }
 
 // RemoteLink is a command stream to the leader, or to a voter that relays it.
@@ -273,6 +277,8 @@ type RemoteLink struct {
 	heard atomic.Uint64 // frames that came
 	spoke atomic.Bool   // the peer answered the greeting, in whatever way
 	way   atomic.Uint32 // wayOpen, wayLost, wayBack
+
+	paused atomic.Pointer[time.Time] // since when it sends no calls; nil while it does
 
 	mu     sync.Mutex // guards what follows
 	routes []command.SessionID
@@ -329,8 +335,9 @@ func (l *RemoteLink) greet(sessions []command.SessionID) bool {
 	return false
 }
 
-// write sends whatever was queued while the last frame was written as one frame.
-func (l *RemoteLink) write(ctx context.Context) {
+// write sends whatever was queued while the last frame was written as one frame, unless owner is paused.
+// owner is l, or the link whose express lane l is.
+func (l *RemoteLink) write(ctx context.Context, owner *RemoteLink) {
 	var buf []byte
 	for {
 		select {
@@ -338,7 +345,10 @@ func (l *RemoteLink) write(ctx context.Context) {
 			return
 		case <-l.out.Ready:
 		}
-		mailbox.Yield()
+		if owner.paused.Load() != nil {
+			continue
+		}
+		lag.Yield()
 		l.mu.Lock()
 		routes := l.routes
 		l.routes = nil
@@ -397,6 +407,7 @@ func (l *RemoteLink) read(st *transport.Stream) {
 			return
 		}
 		l.heard.Add(1)
+		l.resume()
 		p := protocol.Parser{Rest: payload}
 		switch typ {
 		case protocol.FrameAnswers:

@@ -6,15 +6,43 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/transport"
 )
 
 const probeEvery = time.Second // a relayed node looks whether it reaches the leader itself again
 
-// answers reports whether a node answers a call within about the time after which
-// voters call a leader lost.
-func (c *Client) answers(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.cfg.Pace.ElectionTimeout())
+const (
+	// answerWaits is how many times a call and its answer wait for a processor.
+	answerWaits = 4
+
+	// maxPause is how long a silent link is kept while no other way to the leader answers either.
+	maxPause = answerWaits * lag.Max
+)
+
+// awaitOverdue waits for about the time after which voters call a leader lost, and reports false if
+// ctx ends first. It reads the scheduling delay last, because a load may begin during the wait.
+func (c *Client) awaitOverdue(ctx context.Context) bool {
+	if mailbox.Sleep(ctx, 2*c.cfg.Pace.ElectionTimeout()) != nil {
+		return false
+	}
+	delay, _ := c.cfg.Transport.SchedulingDelay()
+	return mailbox.Sleep(ctx, lag.Allowance(delay, answerWaits)) == nil
+}
+
+// answers reports whether a node answers a call. If the answer is overdue, the call goes on until
+// overdue returns.
+func (c *Client) answers(ctx context.Context, name string, overdue func(context.Context)) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
+	wg.Go(func() {
+		defer cancel()
+		if c.awaitOverdue(ctx) && overdue != nil {
+			overdue(ctx)
+		}
+	})
 	_, err := c.whoLeads(ctx, name)
 	return err == nil
 }
@@ -29,7 +57,7 @@ const (
 // doubt asks the voters who leads, and the one whom l goes to whether it is there at
 // all. A leader that is there and says nothing keeps its link: its disk may hang, and
 // another way to it would be no better. While that node does not answer, the voters are
-// asked to report its successor.
+// asked to report its successor. A link to the leader outlasts an overdue answer: see outwait.
 func (c *Client) doubt(ctx context.Context, l *RemoteLink) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -43,9 +71,63 @@ func (c *Client) doubt(ctx context.Context, l *RemoteLink) {
 		}
 	})
 	before := l.heard.Load()
+	alive := c.answers(ctx, l.Name, func(ctx context.Context) {
+		if _, leader, _ := c.compass.Read(); l.heard.Load() == before && (l.spoke.Load() || l.Name == leader) {
+			c.outwait(ctx, l)
+		}
+	})
+	switch {
 	// A frame on the stream that came meanwhile is as good as an answer.
-	if !c.answers(ctx, l.Name) && ctx.Err() == nil && l.heard.Load() == before {
+	case alive || l.heard.Load() != before:
+		l.resume()
+	case ctx.Err() == nil:
 		l.end(wayLost)
+	}
+}
+
+// outwait keeps a silent link until the leader has answered through another voter, for maxPause at
+// most. A leader that is only late answers the earlier, direct call first, which ends ctx. Without
+// this, its callers would drop every link before its first answer.
+func (c *Client) outwait(ctx context.Context, l *RemoteLink) {
+	l.pause()
+	ctx, cancel := context.WithTimeout(ctx, maxPause)
+	defer cancel()
+	_, leader, _ := c.compass.Read()
+	c.eachVoter(l.Name, func(name string) {
+		for ctx.Err() == nil {
+			if c.reaches(ctx, target{name: name, relay: name != leader}) {
+				cancel()
+			}
+			_ = mailbox.Sleep(ctx, retryMax) // the loop tests ctx
+		}
+	})
+	<-ctx.Done()
+}
+
+// reaches reports whether a leader welcomes a command stream that is opened to the target.
+func (c *Client) reaches(ctx context.Context, to target) bool {
+	st, err := c.cfg.Transport.Open(ctx, to.name, transport.ClassCommand)
+	if err != nil {
+		return false
+	}
+	defer st.Cancel()
+	defer context.AfterFunc(ctx, st.Cancel)()
+	probe := RemoteLink{client: c, Name: to.name, Relayed: to.relay, stream: st}
+	return probe.greet(nil)
+}
+
+// pause makes l send no more calls, while answers to the earlier ones can still arrive. If the leader
+// is gone, the callers that wait can then be told that nothing has happened.
+func (l *RemoteLink) pause() { l.paused.Store(new(time.Now())) }
+
+// resume sends the calls that have waited for a paused link.
+func (l *RemoteLink) resume() {
+	if l.paused.Swap(nil) == nil {
+		return
+	}
+	l.out.Ready.Notify()
+	if lane := l.express.Load(); lane != nil {
+		lane.out.Ready.Notify()
 	}
 }
 
@@ -53,7 +135,7 @@ func (c *Client) doubt(ctx context.Context, l *RemoteLink) {
 func (c *Client) lookBack(ctx context.Context, l *RemoteLink) {
 	for mailbox.Sleep(ctx, probeEvery) == nil {
 		_, leader, _ := c.compass.Read()
-		if leader != "" && leader != l.Name && c.answers(ctx, leader) {
+		if leader != "" && leader != l.Name && c.answers(ctx, leader, nil) {
 			l.end(wayBack)
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -116,7 +117,7 @@ func (p *poll) try(ctx context.Context, voter string) bool {
 			}
 		})
 	}
-	late := time.After(3 * p.client.cfg.Pace.ElectionTimeout())
+	late := time.After(lag.Stretch(p.client.cfg.Transport, 3*p.client.cfg.Pace.ElectionTimeout()))
 	for p.pending[voter] {
 		select {
 		case a := <-p.answers:

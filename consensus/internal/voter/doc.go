@@ -10,7 +10,7 @@
 //	commands      serve.go, relay.go; leader.go for the local client
 //	reads         read.go, serve_read.go
 //	watches       hub.go, serve_watch.go
-//	the replica   voter.go, loop.go, office.go; persist.go and apply.go beside the loop
+//	the replica   voter.go, loop.go, office.go, late.go; persist.go and apply.go beside the loop
 //	snapshots     snapshot.go, retention.go; carrier.go and receiver.go between peers
 //	peers         peers.go, sender.go; herald.go for commit notices, read_beats.go for heartbeats of reads
 //	membership    autopilot.go, seats.go, orders.go, departures.go, shortfall.go

@@ -75,7 +75,7 @@ func TestLateNodesKeepTheirLeaderAndTheirCallsSucceed(t *testing.T) {
 					for range 3 {
 						everyNodeWorks(t, c, 7*time.Second)
 					}
-					require.Equal(t, term, termOf(c.Leader()))
+					require.Equal(t, term, termOf(leader))
 					require.Zero(t, relayed(c), "the direct links work")
 					require.NotContains(t, out.String(), "level=WARN")
 				})
@@ -117,7 +117,7 @@ func TestAWriteThatWaitsForAProcessorIsNotAHungDisk(t *testing.T) {
 			time.Sleep(d)
 		}
 		stall(1500 * time.Millisecond)
-		require.Equal(t, term, termOf(c.Leader()))
+		require.Equal(t, term, termOf(leader))
 		require.NotContains(t, out.String(), "the disk does not answer")
 		stall(10 * time.Second)
 		require.Contains(t, out.String(), "the disk does not answer")
@@ -134,9 +134,9 @@ func TestALateLeaderHandsOverToThePromptVoter(t *testing.T) {
 			n.Load.Set(80 * time.Millisecond)
 		}
 		time.Sleep(time.Second)
-		require.Equal(t, leader, c.Leader(), "a short load moves nothing")
+		require.Same(t, leader, c.Leader(), "a short load moves nothing")
 		time.Sleep(8 * time.Second)
-		require.Equal(t, prompt, c.Leader())
+		require.Same(t, prompt, c.Leader())
 		require.Equal(t, term+1, termOf(prompt))
 		require.Contains(t, out.String(), "short of CPU")
 	})

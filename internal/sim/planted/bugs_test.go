@@ -43,6 +43,24 @@ var bugs = []bug{
 		test: replica + "TestTwoVotersThatCampaignTogetherElectOneAtOnce",
 	},
 	{
+		name: "voters report no scheduling delay",
+		rows: []string{"MsgHeartbeatResp and answers to votes", "An election timeout also waits"},
+		file: replica + "late.go", find: "m.RejectHint = new(l.own + 1)", with: "if !BUG { $0 }",
+		test: replica + "TestACandidateWaitsForTheVoteOfALateVoter",
+	},
+	{
+		name: "no tick is withheld",
+		rows: []string{"Ticks that would end an election timeout"},
+		file: replica + "late.go", find: "return !wait", with: "return BUG || !wait",
+		test: sim + "TestLateNodesKeepTheirLeader",
+	},
+	{
+		name: "a reported scheduling delay has no limit",
+		rows: []string{"Ticks that would end an election timeout"},
+		file: replica + "late.go", find: "r.late.own = min(delay, MaxDelay)", with: "$0; if BUG { r.late.own = delay }",
+		test: replica + "TestAFollowerAllowsForItsOwnDelay",
+	},
+	{
 		name: "a tie never ends",
 		rows: []string{"A pre-vote from a higher ID"},
 		file: replica + "replica.go", find: "r.tie.tick()", with: "if !BUG { $0 }",
