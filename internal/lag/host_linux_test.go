@@ -24,7 +24,7 @@ func runningInRealTime(t *testing.T) *Meter {
 // A CPU quota and a crowded kernel keep the whole process from running, while its run queue is empty.
 func TestTimeInWhichTheKernelDoesNotRunTheProcessIsADelay(t *testing.T) {
 	m := runningInRealTime(t)
-	require.NoError(t, exec.CommandContext(t.Context(), "sh", "-c", "kill -STOP $PPID; sleep 0.5; kill -CONT $PPID").Run())
+	require.NoError(t, exec.CommandContext(t.Context(), "sh", "-c", "kill -STOP $PPID; sleep 0.6; kill -CONT $PPID").Run())
 	require.Greater(t, m.Longest(), 2*interval)
 }
 

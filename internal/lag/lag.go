@@ -6,7 +6,6 @@ package lag
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,15 +15,33 @@ const (
 	// Max is the longest delay that timers allow for.
 	Max = 2 * time.Second
 
-	normal   = 10 * time.Millisecond  // a shorter delay counts as none
-	interval = 100 * time.Millisecond // between two samples; a load must show within an election timeout
-	memory   = 2 * time.Second        // the longest delay counts for one to two such periods
-	window   = 9                      // samples of which the typical delay is the median
+	normal = 10 * time.Millisecond // a shorter delay counts as none
+	memory = 2 * time.Second       // the longest delay counts for one to two such periods
+	window = 9                     // samples of which the typical delay is the median
+
+	// interval is the time between two samples. A load must show within an election timeout. It is no
+	// multiple of the 100 ms period of a CPU quota, or every sample would fall into the part in which
+	// the process runs.
+	interval = 170 * time.Millisecond
 )
 
 // Allowance returns the time to add to a timeout whose answer waits for a processor so many times.
 func Allowance(delay time.Duration, waits int) time.Duration {
 	return time.Duration(waits) * min(delay, Max)
+}
+
+// Source is a node's transport, which runs its Meter.
+type Source interface {
+	SchedulingDelay() (longest, typical time.Duration)
+}
+
+// requestWaits is how many times a request and its answer may wait for a processor, with a handshake before them.
+const requestWaits = 6
+
+// Stretch returns the timeout for a request to a peer that may take d on an idle host.
+func Stretch(node Source, d time.Duration) time.Duration {
+	longest, _ := node.SchedulingDelay()
+	return d + Allowance(longest, requestWaits)
 }
 
 // Simulated is implemented by the socket of a test that makes a node late in fake time.
@@ -68,7 +85,7 @@ func significant(delay time.Duration) time.Duration {
 // Run takes samples until ctx ends. simulated is nil outside tests.
 func (m *Meter) Run(ctx context.Context, simulated Simulated) {
 	var past history
-	var queue runQueue
+	queue := newRunQueue()
 	defer queue.report(false)
 	defer m.due.Store(0)
 	timer := time.NewTimer(interval)
@@ -79,9 +96,7 @@ func (m *Meter) Run(ctx context.Context, simulated Simulated) {
 		if !sleep(ctx, timer, interval) {
 			return
 		}
-		woken := time.Now()
-		runtime.Gosched()
-		queue.add(time.Since(woken))
+		queue.sample()
 		if simulated != nil && !sleep(ctx, timer, simulated.SimulatedDelay()) {
 			return
 		}

@@ -26,7 +26,7 @@ func running(t *testing.T) (*Meter, *fakeLoad) {
 		wg.Wait()
 		require.Zero(t, m.Longest(), "a meter that has stopped is not overdue")
 	})
-	time.Sleep(time.Second + interval/2)
+	time.Sleep(5 * interval)
 	return m, load
 }
 
@@ -34,15 +34,16 @@ func TestALoadShowsBeforeItsFirstSampleEndsAndIsThenForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, load := running(t)
 		require.Zero(t, m.Longest())
+		synctest.Wait()
 		load.Store(int64(time.Second))
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(interval + 250*time.Millisecond)
 		require.Equal(t, 250*time.Millisecond, m.Longest())
 		time.Sleep(10 * time.Second)
 		require.Equal(t, time.Second, m.Longest())
 		require.Equal(t, time.Second, m.Typical())
 
 		load.Store(int64(normal - 1))
-		time.Sleep(time.Second + 2*memory + 2*interval)
+		time.Sleep(time.Second + 3*memory)
 		require.Zero(t, m.Longest())
 		require.Zero(t, m.Typical())
 	})
@@ -51,6 +52,7 @@ func TestALoadShowsBeforeItsFirstSampleEndsAndIsThenForgotten(t *testing.T) {
 func TestASinglePauseIsNotTypicalAndItsAllowanceIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, load := running(t)
+		synctest.Wait()
 		load.Store(int64(time.Minute))
 		time.Sleep(time.Second)
 		load.Store(0)
