@@ -11,17 +11,17 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 )
 
-// expire ends a session whose lease has run out, and says if a health check has kept it
-// from being renewed.
+// expire ends a session whose lease has run out, and says if a health check or scheduling delay
+// has kept it from being renewed.
 func (s *Session) expire() {
 	s.mu.Lock()
 	why := s.health.ill(s.keeper.now())
 	s.mu.Unlock()
 	if why != nil {
-		s.lose(fmt.Errorf("%w: %w", consensus.ErrSessionExpired, why))
+		s.lose(fmt.Errorf("%w: %w", s.expiry(), why))
 		return
 	}
-	s.lose(consensus.ErrSessionExpired)
+	s.lose(s.expiry())
 }
 
 // lose ends a session that the cluster may still have. The clock there stands while nobody
@@ -79,6 +79,9 @@ func (s *Session) end(cause error) (first bool) {
 	s.keeper.forget(s)
 	if unroute != nil {
 		unroute()
+	}
+	if late, ok := errors.AsType[*lateError](cause); ok {
+		s.keeper.warnOfDelay(late)
 	}
 	return true
 }

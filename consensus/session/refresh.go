@@ -2,8 +2,6 @@ package session
 
 import (
 	"context"
-
-	"github.com/clatter-go/clatter/consensus"
 )
 
 // RefreshDefault asks the cluster whether the node's own session has ended, without waiting for the
@@ -27,7 +25,7 @@ func (k *Keeper) RefreshDefault(ctx context.Context) error {
 	case states[0].Ended != "":
 		s.marked(states[0].Ended)
 	case !states[0].Open:
-		s.lose(consensus.ErrSessionExpired)
+		s.lose(s.expiry())
 	}
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 )
@@ -298,7 +297,7 @@ func (s *Session) renewed(sent, now time.Duration, st command.SessionState) {
 	behind := s.lacksNotices(&st)
 	s.mu.Unlock()
 	if !ok {
-		s.lose(consensus.ErrSessionExpired)
+		s.lose(s.expiry())
 		return
 	}
 	s.ask(&st.Grants)

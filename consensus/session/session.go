@@ -116,7 +116,7 @@ func (s *Session) Keeper() *Keeper {
 
 // Context ends when the session has ended for its owner, before anything that hangs
 // on it can be granted to another. Cause: [consensus.ErrSessionExpired], with an
-// [EndedError] or what a health check said if that was the reason, or [consensus.ErrClosed]
+// [EndedError], what a health check said or the scheduling delay if that was the reason, or [consensus.ErrClosed]
 // after Close or Suspend, and Close of the node.
 func (s *Session) Context() context.Context {
 	if s.missing() {
@@ -273,7 +273,7 @@ func (s *Session) conclude(ctx context.Context, cmd *command.Cmd, res command.Re
 		})
 		// What is in the error of a context that has ended may be of another session.
 		if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
-			s.end(consensus.ErrSessionExpired)
+			s.end(s.expiry())
 		}
 		return res, err
 	}
@@ -286,7 +286,7 @@ func (s *Session) conclude(ctx context.Context, cmd *command.Cmd, res command.Re
 	})
 	// Another N is a session that the command names. Its end is not that of this one.
 	if err == nil && res.Code == command.NoSession && (res.N == 0 || res.N == uint64(s.id)) {
-		s.end(consensus.ErrSessionExpired)
+		s.end(s.expiry())
 		return res, fmt.Errorf("session %s: %w", s.ID(), consensus.ErrSessionExpired)
 	}
 	return res, err

@@ -80,7 +80,7 @@ func (s *Session) event(e command.Event) {
 	case command.EventGranted, command.EventTurnedAway:
 		s.tell(e)
 	case command.EventClosed:
-		s.end(consensus.ErrSessionExpired)
+		s.end(s.expiry())
 	case command.EventEnding:
 		s.marked(string(e.Body))
 	case command.EventRevoked:

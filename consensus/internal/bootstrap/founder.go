@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -317,7 +318,7 @@ func (f *Bootstrapper) find(ctx context.Context, peers []config.Peer) bool {
 }
 
 func (f *Bootstrapper) call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(f.cfg.Transport, protocol.RequestTimeout))
 	defer cancel()
 	return f.cfg.Transport.CallIf(ctx, to, method, req, config.RequireVote(f.cfg))
 }
@@ -370,7 +371,7 @@ func (f *Bootstrapper) ask(ctx context.Context, view []founding.Candidate, metho
 			return
 		}
 		// Each candidate may need a handshake.
-		ctx, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, time.Duration(len(view))*20*time.Millisecond))
+		ctx, cancel := context.WithTimeout(ctx, lag.Stretch(f.cfg.Transport, max(protocol.RequestTimeout, time.Duration(len(view))*20*time.Millisecond)))
 		// With room for all, so that an answer that nobody wants any more holds up nobody.
 		answers := make(chan founding.Reply, len(view)+1)
 		var wg sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/revival"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -183,7 +184,7 @@ func (e *Engine) takeCensus(ctx context.Context, probe bool) ([]revival.Report, 
 }
 
 func (e *Engine) askForReport(ctx context.Context, p config.Peer, req []byte, probe bool) (r revival.Report, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*protocol.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lag.Of(e).Stretch(5*protocol.RequestTimeout))
 	defer cancel()
 	b, err := e.cfg.Transport.Call(ctx, p.Name, methodCensus, req)
 	if err == nil {

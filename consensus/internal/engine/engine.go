@@ -46,6 +46,7 @@ type Engine struct {
 	told atomic.Pointer[voter.Members] // the seats, as a voter told a node outside the group; nil before
 
 	reported atomic.Pointer[quorumReport] // the last answer to the health check; nil before
+	delays   delays
 
 	versions    config.Versions
 	versionRead atomic.Bool // Ready has read the version once

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -17,7 +18,7 @@ import (
 
 // askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
 func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, config.VersionGrace(e.cfg.Pace))
+	ctx, cancel := context.WithTimeout(ctx, lag.Of(e).Stretch(config.VersionGrace(e.cfg.Pace)))
 	defer cancel()
 	req := e.seatRequest(uint64(e.versions.Level))
 	if _, leader, _ := e.hint.Read(); leader != "" && leader != e.cfg.Name {
@@ -33,7 +34,7 @@ func (e *Engine) settleVersion(ctx context.Context) error {
 		return nil
 	}
 	// Bounded, because a node that reaches the leader only through a relay is ready too.
-	limit := time.Now().Add(config.VersionGrace(e.cfg.Pace))
+	limit := time.Now().Add(lag.Of(e).Stretch(config.VersionGrace(e.cfg.Pace)))
 	for e.versions.Fresh.Load() && e.versions.Cluster() < e.versions.Level && time.Now().Before(limit) {
 		_, err := e.askLeaderAboutVersion(ctx, voter.MethodSettled, e.server.AnswerSettled)
 		if err == nil || voter.RemoteCode(err) == transport.NotFound || mailbox.Sleep(ctx, e.cfg.Pace.Tick) != nil {

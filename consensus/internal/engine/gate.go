@@ -75,7 +75,7 @@ func (g *PeerGate) clusterOf(ctx context.Context, p transport.Peer) (uint64, err
 			return seen.Cluster, nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	ctx, cancel := g.engine.requestContext(ctx)
 	defer cancel()
 	b, err := cfg.Transport.CallIf(ctx, p.Name, bootstrap.MethodGenesis, nil, func(_ context.Context, met transport.Peer) error {
 		if met != p {

@@ -1,19 +1,23 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport"
 )
 
 const (
-	// methodHealth takes the genesis hash, as an ID request for id 0, and answers a quorumReport.
+	// methodHealth takes the genesis hash, as an ID request whose id is the caller's scheduling delay in
+	// ns, and answers a quorumReport. Older builds send 0 and ignore the id.
 	// A build that lacks the method refuses it, which still shows that the node is there.
 	methodHealth = "consensus/health"
 
@@ -30,17 +34,20 @@ type quorumReport struct {
 	tolerates int
 	voters    []string
 	standbys  []string
+	late      lag.Late // the voter with the longest scheduling delay; zero from older builds
 }
 
 // describes reports whether r is a recent report about the leader that s names. r may be nil.
 func (r *quorumReport) describes(s *Status) bool {
-	return r != nil && r.term == s.Term && r.leader == s.Leader && time.Since(r.received) < healthValid
+	return r != nil && r.term == s.Term && r.leader == s.Leader && time.Since(r.received) < r.late.Stretch(healthValid)
 }
 
 // checkHealth keeps Status true on a node that does not lead, until ctx ends. It sends one small
 // request over the client's route to the leader every healthEvery, which touches neither the log
 // nor the disk. Without it an idle link would outlive its leader until the connection times out.
+// The request and its answer also tell the leader and this node of each other's scheduling delay.
 func (e *Engine) checkHealth(ctx context.Context) {
+	var slow *client.RemoteLink
 	for {
 		_, _, hintChanged := e.hint.Read()
 		if mailbox.Await(ctx, healthEvery, hintChanged, nil) {
@@ -55,43 +62,55 @@ func (e *Engine) checkHealth(ctx context.Context) {
 			e.told.Store(v.Members())
 		}
 		if l := e.driver.RemoteLink(); l != nil {
-			e.checkLink(ctx, l)
+			slow = e.checkLink(ctx, l, l == slow)
 		}
 	}
 }
 
 // checkLink asks the node at the other end of l for a report. If that node is silent, l is examined
-// like a link that owes answers, and ends unless the node responds.
-func (e *Engine) checkLink(ctx context.Context, l *client.RemoteLink) {
-	ask, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, e.cfg.Pace.ElectionTimeout()))
+// like a link that owes answers, and ends unless the node responds. checkLink returns a link that it
+// has examined. If that survives, the node is slow, and only a longer wait can bring its reason.
+func (e *Engine) checkLink(ctx context.Context, l *client.RemoteLink, slow bool) (examined *client.RemoteLink) {
+	limit := lag.Of(e).Stretch(max(protocol.RequestTimeout, e.cfg.Pace.ElectionTimeout()))
+	if slow {
+		limit += lag.Allowance(lag.Max, 2)
+	}
+	ask, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	b, err := e.cfg.Transport.Call(ask, l.Name, methodHealth, e.seatRequest(0))
+	own, _ := e.cfg.Transport.SchedulingDelay()
+	b, err := e.cfg.Transport.Call(ask, l.Name, methodHealth, e.seatRequest(uint64(own)))
 	if err != nil {
 		// Where Status does not rest on the link, it is left to the next call to find a new route.
 		_, answered := errors.AsType[*transport.RemoteError](err)
 		if !answered && ctx.Err() == nil && (l.Relayed || e.quorumStatus().Leader != "") {
 			e.driver.Check(ctx, l)
+			return l
 		}
-		return
+		return nil
 	}
 	if r, err := readQuorumReport(b); err == nil {
 		r.received = time.Now()
 		e.hint.Learn(r.term, r.leader)
 		e.reported.Store(r)
 	}
+	return nil
 }
 
 // answerHealth is asked of the leader, or of the voter that relays the caller's link.
-func (e *Engine) answerHealth(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	if _, err := e.seatRequested(req); err != nil {
+func (e *Engine) answerHealth(_ context.Context, from transport.Peer, req []byte) ([]byte, error) {
+	delay, err := e.seatRequested(req)
+	if err != nil {
 		return nil, err
 	}
 	s := e.quorumStatus()
-	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys}), nil
+	e.delays.record(from.Name, slices.Contains(s.Voters, from.Name), time.Duration(delay))
+	late := e.firstHandDelay()
+	late.Voter = cmp.Or(late.Voter, e.cfg.Name)
+	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys, late: late}), nil
 }
 
-// appendQuorumReport writes term | tolerates | leader | voters | standbys. A name and a list have
-// their length in front. Readers ignore appended bytes.
+// appendQuorumReport writes term | tolerates | leader | voters | standbys, and if a voter is late,
+// its delay | its name. A name and a list have their length in front. Readers ignore appended bytes.
 func appendQuorumReport(b []byte, r *quorumReport) []byte {
 	b = binary.AppendUvarint(b, r.term)
 	b = binary.AppendUvarint(b, uint64(r.tolerates))
@@ -101,6 +120,10 @@ func appendQuorumReport(b []byte, r *quorumReport) []byte {
 		for _, name := range names {
 			b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 		}
+	}
+	if r.late.Delay > 0 {
+		b = binary.AppendUvarint(b, uint64(r.late.Delay))
+		b = append(binary.AppendUvarint(b, uint64(len(r.late.Voter))), r.late.Voter...)
 	}
 	return b
 }
@@ -120,5 +143,8 @@ func readQuorumReport(b []byte) (*quorumReport, error) {
 		return nil, protocol.ErrMalformed
 	}
 	r.tolerates = int(tolerates)
+	if delay, voter := time.Duration(p.Uvarint()), p.Body(); !p.Bad && delay > 0 && len(voter) > 0 {
+		r.late = lag.Late{Voter: string(voter), Delay: delay}
+	}
 	return r, nil
 }

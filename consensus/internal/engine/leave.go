@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
@@ -171,7 +172,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 			return voters.Released, nil
 		case ctx.Err() != nil:
 			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w", context.Cause(ctx))
-		case time.Since(heard) > leaderlessWait:
+		case time.Since(heard) > lag.Of(e).Stretch(leaderlessWait):
 			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", outcome.ErrNoQuorum, err)
 		}
 		mailbox.Await(ctx, e.cfg.Pace.Tick, hintChanged, nil)
@@ -214,7 +215,7 @@ func (e *Engine) askFirstRelease(ctx context.Context) (voters.Verdict, error) {
 
 // askLeaderAboutSeat sends one request to the leader, or has local answer it if this node leads.
 func (e *Engine) askLeaderAboutSeat(ctx context.Context, method string, req []byte, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	ctx, cancel := e.requestContext(ctx)
 	defer cancel()
 	if _, leader, _ := e.hint.Read(); leader != "" && leader != e.cfg.Name {
 		return e.cfg.Transport.Call(ctx, leader, method, req)
@@ -228,7 +229,7 @@ func (e *Engine) worthAsking(silence time.Duration) bool {
 	if v == nil || !e.quorumRuns(true) {
 		return false
 	}
-	if electing := silence < 3*e.cfg.Pace.ElectionTimeout(); electing || !v.Votes() {
+	if electing := silence < 3*lag.Of(e).Stretch(e.cfg.Pace.ElectionTimeout()); electing || !v.Votes() {
 		return electing
 	}
 	if flags, _ := e.departure.add(0); flags&voter.LeavePermanent != 0 || e.cfg.Dir == "" {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
-	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -90,7 +89,7 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 
 // askOrder asks the leader once.
 func (e *Engine) askOrder(ctx context.Context, o voters.Order, name string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	ctx, cancel := e.requestContext(ctx)
 	defer cancel()
 	req := voter.AppendChangeRequest(e.hash(), o, name)
 	_, leader, _ := e.hint.Read()

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/transport"
@@ -148,7 +149,7 @@ func (r *vettedRoster) run(ctx context.Context) {
 func (r *vettedRoster) vet(ctx context.Context, name string, v *vetting) {
 	who, wait := v.identity, vetRefresh
 	if who.Name == "" {
-		ctx, cancel := context.WithTimeout(ctx, protocol.OpenTimeout)
+		ctx, cancel := context.WithTimeout(ctx, lag.Stretch(r.cfg.Transport, protocol.OpenTimeout))
 		defer cancel()
 		var err error
 		if who, err = r.cfg.Transport.Identify(ctx, name); err != nil {

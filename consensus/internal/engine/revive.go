@@ -50,7 +50,7 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 				logged = asked
 			} else if time.Since(logged) >= time.Minute && certain.IsZero() {
 				if logged = asked; errors.Is(err, revival.ErrUncertain) {
-					err = fmt.Errorf("%w; check the network, and %s", err, confirmAdvice)
+					err = fmt.Errorf("%w; %s, and %s", err, e.silenceAdvice(), confirmAdvice)
 				}
 				e.cfg.Logger.Warn("consensus: there is no leader, and the cluster cannot continue by itself", "node", e.cfg.Name, "why", display.Error(err))
 			}

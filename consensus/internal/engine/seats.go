@@ -153,7 +153,7 @@ func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
 	if len(names) == 0 {
 		return voter.MemberUnknown
 	}
-	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	ctx, cancel := e.requestContext(ctx)
 	defer cancel()
 	b, err := e.cfg.Transport.Call(ctx, names[turn%len(names)], voter.MethodMembers, e.seatRequest(id))
 	knows, all, bad := voter.ReadMembers(b)

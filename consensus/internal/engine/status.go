@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // Status is what a node knows without asking anybody.
@@ -198,9 +199,11 @@ func (s *Status) spare(voters []string) int {
 
 // unreadyReason says why the replica of this node is not current although a leader takes its calls.
 func (e *Engine) unreadyReason() string {
-	switch v, blocked := e.replica(), e.blocked.reason(); {
+	switch v, blocked, late := e.replica(), e.blocked.reason(), lag.Of(e); {
 	case blocked != "":
 		return blocked
+	case late.Noticeable():
+		return "the replica of this node has not answered in time; " + late.String()
 	case v != nil && v.Silenced():
 		return "the disk of this node does not respond"
 	case v != nil && v.OutOfTouch() && !v.Behind():

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // why says what a call waits for: nil while a leader takes calls, since then it is not for want of
@@ -25,6 +26,9 @@ func (e *Engine) why() error {
 			// Without the advice: voters that refuse this node only seem to be gone.
 			return fmt.Errorf("%w: %s", barred, why)
 		}
+	}
+	if late := lag.Of(e); late.Noticeable() {
+		advice += "; " + late.String() + ": " + lag.Advice
 	}
 	return errors.New(why + advice)
 }
@@ -81,7 +85,7 @@ func (e *Engine) missing() (why, advice string) {
 	case inMemory && logsLost:
 		return why, ", which a majority must have; they had no data directories, so " + anewAdvice
 	case inMemory:
-		return why, "; check the network first; they have no data directories, so if they have stopped, " + anewAdvice
+		return why, "; " + e.silenceAdvice() + " first; they have no data directories, so if they have stopped, " + anewAdvice
 	case logsLost:
 		return why, ", which a majority must have: check Dir and the mounts, and start them with their old data directories; " +
 			"keep all directories, and see node.Recover only if those are lost for good"
@@ -89,6 +93,14 @@ func (e *Engine) missing() (why, advice string) {
 		return why, "; start every stopped node with its data directory"
 	}
 	return why, "; start them with their data directories, or see node.Recover if those are lost"
+}
+
+// silenceAdvice says what to check before nodes that do not answer are taken for stopped.
+func (e *Engine) silenceAdvice() string {
+	if lag.Of(e).Noticeable() {
+		return "check whether they are only slow"
+	}
+	return "check the network"
 }
 
 func list(names []string) string {
