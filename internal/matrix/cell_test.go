@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -38,6 +39,11 @@ func runCell(t *testing.T, f feature, cond condition) *verdict {
 	}
 	if f.backups {
 		c.backupDir = t.TempDir()
+	}
+	if cond.late {
+		for _, h := range c.home() {
+			h.load = &lagtest.Load{}
+		}
 	}
 	if cond.earlier != nil {
 		c.inBubble(t, func() { cond.earlier(c) })

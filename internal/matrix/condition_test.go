@@ -8,6 +8,7 @@ import (
 type condition struct {
 	name      string
 	allVote   bool // by default only core votes, which is cheaper
+	late      bool // the hosts at home have a load, which run sets
 	configure func(*cell, *node.Config)
 
 	// run starts the cluster and the workload, and returns when the condition has ended.

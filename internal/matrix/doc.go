@@ -13,5 +13,6 @@
 //	lost_majority               No node has a disk, and two of three voters are killed and restarted.
 //	version_N, upgrade_from_N   The current code runs an older cluster version, and upgrades.
 //	slow_link                   Bulk writes saturate a link of 100 kB/s.
+//	late_nodes                  Every node, and then each follower, waits 300 ms for a processor.
 //	clock_forward, clock_back   The clock moves by 20 minutes while all nodes are down.
 package matrix

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
@@ -29,6 +30,7 @@ type host struct {
 	*boot                            // nil while the node is down
 
 	diskless bool
+	load     *lagtest.Load // nil unless the condition makes nodes late
 }
 
 // A boot is one start of a node, with the goroutines that use it.
@@ -60,7 +62,7 @@ func (h *host) start(network *memnet.Net, cfg node.Config) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	n, err := node.Start(seam.With(ctx, seam.Env{FS: h.disk, Listen: network.Listen, BuildLevel: h.level}), cfg)
+	n, err := node.Start(seam.With(ctx, seam.Env{FS: h.disk, Listen: listen(network.Listen, h.load), BuildLevel: h.level}), cfg)
 	if err != nil {
 		return err
 	}
