@@ -24,6 +24,7 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 	h := &n.host
 	h.Cluster, h.Transport, h.Hooks, h.Logger = n.cluster, n.wire, n.hooks, cfg.Logger
 	h.Members, h.Access, h.Unchecked = n.members, n.access, n.unchecked
+	h.Delays = n.engine
 	h.Observer = n.departure.observer
 	h.SessionTTL, h.LeastTTL, h.TaskLabels = cfg.SessionTTL, cfg.Pace.leastTTL(), placed(cfg, n.name)
 	if h.PeerName = cfg.PeerName; h.PeerName == nil {

@@ -101,7 +101,7 @@ func (h *Handler) deregisterService(ctx context.Context, c *caller, req *pb.Regi
 // would otherwise keep them as healthy while Leave waits for holds, and nobody could drain them.
 func (h *Handler) deregisterAll(ctx context.Context) {
 	h.deregistered.Store(true)
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, h.host.Stretch(time.Second))
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, s := range h.sessions.all() {

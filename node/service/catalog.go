@@ -34,6 +34,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/membership"
 )
@@ -147,13 +148,16 @@ func (c *Catalog) Close() error {
 	c.cancel(consensus.ErrClosed)
 	c.mu.Unlock()
 	c.tasks.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.late().Stretch(closeTimeout))
 	defer cancel()
 	if err := c.registrar.closeSession(ctx); err != nil {
 		return fmt.Errorf("close service catalogue: %w", err)
 	}
 	return nil
 }
+
+// late returns the scheduling delay that the catalogue's timeouts allow for.
+func (c *Catalog) late() lag.Late { return lag.Of(kv.KeeperOf(c.keys)) }
 
 // spawn runs f in a goroutine that Close waits for, unless the catalogue is closed.
 func (c *Catalog) spawn(f func()) error {

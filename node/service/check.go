@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // Check decides whether an instance is healthy. It runs on the node that registered the instance.
@@ -20,6 +22,7 @@ type Check struct {
 	// and no second one starts until it has returned.
 	Probe func(context.Context) error
 	// Every is the time between probes, and Timeout the limit for one. The defaults are 2 s and 1 s.
+	// The default Timeout grows with the scheduling delay, so that a busy node does not count as failed.
 	Every, Timeout time.Duration
 	// Fall failures in a row make the instance unhealthy, and Rise successes in a row make it
 	// healthy again. The defaults are 2 and 1.
@@ -124,10 +127,33 @@ func TTL(d time.Duration) (c Check, beat func(error)) {
 type prober struct {
 	Check
 	running chan string // receives the result of a probe that has not been collected
+
+	defaultTimeout bool            // the program has not set Timeout
+	late           func() lag.Late // nil: no scheduling delay is known
 }
 
 // probe returns why the check fails, or "".
 func (p *prober) probe(life context.Context) string {
+	limit := p.Timeout
+	if p.defaultTimeout {
+		limit = p.delay().Stretch(limit)
+	}
+	began := time.Now()
+	reason := p.probeWithin(life, limit)
+	if late := p.delay(); reason != "" && time.Since(began) >= limit && late.Noticeable() && late.Voter == "" {
+		return shortReason(late.String() + ": " + reason)
+	}
+	return reason
+}
+
+func (p *prober) delay() lag.Late {
+	if p.late == nil {
+		return lag.Late{}
+	}
+	return p.late()
+}
+
+func (p *prober) probeWithin(life context.Context, limit time.Duration) string {
 	if p.running != nil {
 		select {
 		case <-p.running: // too late to count
@@ -135,9 +161,9 @@ func (p *prober) probe(life context.Context) string {
 			return fmt.Sprintf("the probe has not returned after its timeout of %v", p.Timeout)
 		}
 	}
-	ctx, cancel := context.WithTimeout(life, p.Timeout)
+	ctx, cancel := context.WithTimeout(life, limit)
 	defer cancel()
-	timeout := time.NewTimer(p.Timeout) // also after life has ended, so that Close waits for the probe
+	timeout := time.NewTimer(limit) // also after life has ended, so that Close waits for the probe
 	defer timeout.Stop()
 	result := make(chan string, 1)
 	p.running = result
@@ -160,7 +186,7 @@ func (p *prober) probe(life context.Context) string {
 		p.running = nil
 		return reason
 	case <-timeout.C:
-		return fmt.Sprintf("the probe timed out after %v", p.Timeout)
+		return fmt.Sprintf("the probe timed out after %v", limit)
 	}
 }
 

@@ -57,7 +57,7 @@ func (c *Catalog) failoverSnapshot(ctx context.Context, name string) (*snapshot,
 	if err != nil {
 		return nil, err
 	}
-	wait, cancel := context.WithDeadline(ctx, t.opened.Add(2*quorumWait))
+	wait, cancel := context.WithDeadline(ctx, t.opened.Add(2*c.late().Stretch(quorumWait)))
 	defer cancel()
 	s, err := c.snapshot(wait, name)
 	if errors.Is(err, consensus.ErrDenied) {

@@ -68,6 +68,7 @@ func (c *Catalog) register(ctx context.Context, in Instance, checks []Check, rep
 	r := &Registration{catalog: c, replaces: replaces, key: rec.key(), record: rec, verdicts: make([]string, len(probers))}
 	var first sync.WaitGroup
 	for i, p := range probers {
+		p.late = c.late
 		first.Go(func() { r.verdicts[i] = p.probe(ctx) })
 	}
 	if first.Wait(); ctx.Err() != nil {
@@ -115,10 +116,11 @@ func validate(node string, self membership.Member, in Instance, checks []Check) 
 	}
 	var probers []*prober
 	for i, check := range checks {
-		if err := check.normalize(); err != nil {
+		p := &prober{Check: check, defaultTimeout: check.Timeout == 0}
+		if err := p.normalize(); err != nil {
 			return r, nil, fmt.Errorf("check %d: %w", i+1, err)
 		}
-		probers = append(probers, &prober{Check: check})
+		probers = append(probers, p)
 	}
 	return r, probers, nil
 }

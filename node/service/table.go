@@ -118,7 +118,7 @@ func (c *Catalog) follow(ctx context.Context, t *table) {
 	}
 	first, cancel := context.WithCancel(ctx)
 	defer cancel()
-	giveUp := time.AfterFunc(quorumWait, cancel)
+	giveUp := time.AfterFunc(c.late().Stretch(quorumWait), cancel)
 	defer giveUp.Stop()
 	err := c.watch(t, c.keys.Watch(first, prefix, kv.Resync()), func() { giveUp.Stop() })
 	for ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
@@ -311,7 +311,7 @@ func (c *Catalog) awaitVisible(ctx context.Context, name, key, value string) {
 	if t == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, quorumWait)
+	ctx, cancel := context.WithTimeout(ctx, c.late().Stretch(quorumWait))
 	defer cancel()
 	for {
 		s, err := c.snapshot(ctx, name)

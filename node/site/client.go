@@ -135,6 +135,9 @@ func (c *client) RequireVersion(ctx context.Context, need int) error {
 	return nil
 }
 
+// LongestDelay is that of the own cluster, through which all calls pass.
+func (c *client) LongestDelay() (voter string, delay time.Duration) { return c.dir.host.LongestDelay() }
+
 func (c *client) Unserved(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

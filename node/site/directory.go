@@ -140,7 +140,7 @@ func (d *directory) ask(gateway string) (report, error) {
 		}
 		return report{}, errStopped
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, suspectAfter)
+	ctx, cancel := context.WithTimeout(d.ctx, d.host.Stretch(suspectAfter))
 	defer cancel()
 	b, err := d.host.Transport.Call(ctx, gateway, methodReport, nil)
 	if err != nil {

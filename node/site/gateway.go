@@ -173,7 +173,7 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 	g.setOpen(false)
 	g.tasks.Wait()
 	if err == nil {
-		farewell, cancel := context.WithTimeout(nodeLife, leaveTimeout)
+		farewell, cancel := context.WithTimeout(nodeLife, g.host.Stretch(leaveTimeout))
 		defer cancel()
 		_ = members.Leave(farewell) // the others otherwise list this gateway as failed
 	}

@@ -39,7 +39,7 @@ func (g *gateway) checkHealth(led time.Time) time.Time {
 			led = now
 		}
 	}
-	g.serving.Store(now.Sub(led) < leaderlessAfter)
+	g.serving.Store(now.Sub(led) < g.host.Stretch(leaderlessAfter))
 	if !g.serving.Load() {
 		g.outage.Store(&now)
 	}
@@ -159,7 +159,7 @@ func (g *gateway) probe(ctx context.Context, name string) {
 }
 
 func (g *gateway) ping(ctx context.Context, name string) (p pong, err error) {
-	ctx, cancel := context.WithTimeout(ctx, silentAfter)
+	ctx, cancel := context.WithTimeout(ctx, g.host.Stretch(silentAfter))
 	defer cancel()
 	b, err := g.wan.Call(ctx, name, methodPing, nil)
 	if err == nil {

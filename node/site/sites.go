@@ -240,7 +240,7 @@ func (s *Sites) keepers() (all []*session.Keeper) {
 
 // leave closes the remote sessions.
 func (s *Sites) leave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.dir.host.Stretch(leaveTimeout))
 	defer cancel()
 	remotes := s.opened()
 	errs := make([]error, len(remotes))

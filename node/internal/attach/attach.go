@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
@@ -35,6 +36,7 @@ type Host struct {
 	Members   *membership.List
 	Observer  bool // the node is no member; see operator.WithObserver
 	Hooks     *hooks.Set
+	Delays    lag.Delays
 	Logger    *slog.Logger
 	Access    access.Checker    // nil without Config.Authorize
 	Unchecked *access.Unchecked // nil with it
@@ -63,6 +65,17 @@ type Host struct {
 	parts  []*Part
 	closed bool
 }
+
+// LongestDelay is that of Delays, or none for a Host without a node.
+func (h *Host) LongestDelay() (voter string, delay time.Duration) {
+	if h.Delays == nil {
+		return "", 0
+	}
+	return h.Delays.LongestDelay()
+}
+
+// Stretch returns the timeout of a step that an idle cluster finishes within limit.
+func (h *Host) Stretch(limit time.Duration) time.Duration { return lag.Of(h).Stretch(limit) }
 
 // Network has the fields of node.Config that describe a socket and who may use it. Listen cleans Join.
 type Network struct {
