@@ -11,7 +11,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} reaches no quorum, and its calls wait.'
-          description: Start the voters that are down, or check the network. /readyz on the node gives the reason.
+          description: /readyz on the node gives the reason. Start the voters that are down. If they run, check clatter_scheduling_delay_seconds, and then the network.
 
       - alert: ClatterNoFailureTolerance
         expr: max by (job) (clatter_raft_tolerates and clatter_raft_leader_known == 1) == 0
@@ -26,7 +26,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The Raft leader of {{ $labels.job }} changed {{ $value }} times in 10 minutes.
-          description: Check the disks, CPU and network of the voters, and that Pace suits the network.
+          description: Check clatter_scheduling_delay_seconds of the voters, then their disks and network, and that Pace suits the network.
 
       - alert: ClatterReplicaFailed
         expr: clatter_raft_replica_failed == 1
@@ -53,6 +53,16 @@ groups:
           description: >-
             Read raft.storage_blocked in /report, and fix that cause, such as a lack of file descriptors or memory.
             Nothing is lost, and the node continues by itself.
+
+      - alert: ClatterSchedulingDelay
+        expr: quantile_over_time(0.5, clatter_scheduling_delay_seconds[2m]) >= 0.2
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is short of CPU: its goroutines wait {{ $value | humanizeDuration }} for a processor. Leases of 10 s are lost from about 1 s.'
+          description: >-
+            Run fewer goroutines or workers that compute there, or raise the CPU limit. Otherwise use longer leases,
+            or set NonVoter on nodes that compute. See docs/busy-hosts.md.
 
       - alert: ClatterAddressLost
         expr: clatter_address_lost == 1
@@ -89,7 +99,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.follower }} is {{ $value }} log entries behind and is not catching up.'
-          description: Check its disk and network.
+          description: Check its clatter_scheduling_delay_seconds, and then its disk and network.
 
       - alert: ClatterLimitNearlyReached
         expr: |

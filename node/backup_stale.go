@@ -37,7 +37,7 @@ func (a *Admin) SnapshotStale(ctx context.Context, w io.Writer) error {
 
 // newestReplica returns the name of the node in reach that has applied the most.
 func (n *Node) newestReplica(ctx context.Context) (name string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, n.stretch(5*time.Second))
 	defer cancel()
 	peers := slices.DeleteFunc(n.members.Peers(), func(p membership.Peer) bool { return p.State == membership.StateFailed || !p.Note.Spoken })
 	answers, errs := make([]struct{ Raft Status }, len(peers)), make([]error, len(peers))

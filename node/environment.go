@@ -25,6 +25,7 @@ const environmentEvery = 2 * time.Second
 // environment holds the faults that no operation reports, because open sockets and files keep working.
 type environment struct {
 	address, dir fault
+	delays       delayHistory
 
 	cancel   context.CancelFunc // nil until the checks run
 	checking sync.WaitGroup
@@ -77,6 +78,7 @@ func (n *Node) watchEnvironment(cfg *Config, env seam.Env) {
 	ctx, cancel := context.WithCancel(context.Background())
 	e, log := &n.environment, cfg.Logger.With("node", n.name)
 	e.cancel, e.address.raised = cancel, make(chan error, 1)
+	e.checking.Go(func() { n.watchDelay(ctx, log) })
 	if ip := n.wire.Self().Addr.Addr(); !ip.IsLoopback() && !n.departure.observer {
 		if own, _ := interfaceAddrs(); slices.Contains(own, ip) { // otherwise it is forwarded to this machine
 			e.checking.Go(func() { e.address.watch(ctx, log, "address", func() error { return checkAddress(ip) }) })

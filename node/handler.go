@@ -28,9 +28,9 @@ const probeTime = 900 * time.Millisecond
 //	/livez/replica
 //	          as /livez, but 503 with the cause once this node's replica has stopped for good
 //	          ([Status].Err) or its address has changed, so that an orchestrator restarts the node.
-//	/readyz   200 while [Node.Ready] is nil within 0.9 s, else 503 with the reason. It is for
-//	          services that cannot do anything without the cluster: when the quorum is lost,
-//	          none of them is ready.
+//	/readyz   200 while [Node.Ready] is nil within 0.9 s plus an allowance for scheduling delay,
+//	          else 503 with the reason. It is for services that cannot do anything without the
+//	          cluster: when the quorum is lost, none of them is ready.
 //	          A node is not ready either until the redundancy that it stands for is back,
 //	          though calls there work: a rolling update must not go on before it is.
 //	          Nor is one that has lost its address or its data directory.
@@ -79,7 +79,7 @@ func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
+	ctx, cancel := context.WithTimeout(r.Context(), n.stretch(probeTime))
 	defer cancel()
 	err := cmp.Or(n.environment.address.err(), n.environment.dir.err(), n.Ready(ctx))
 	if err != nil && n.engine.Err() != nil {

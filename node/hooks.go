@@ -7,12 +7,14 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // observed is the cluster as sessions and primitives use it: it reports each call to the node's
 // hooks and metrics.
 type observed struct {
 	*consensus.Client
+	lag.Delays
 	hooks *hooks.Set
 }
 

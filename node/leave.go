@@ -180,7 +180,7 @@ func (n *Node) watchLeave(ctx context.Context, plan *leavePlan, giveUp context.C
 		case <-tick:
 			if n.engine.Status().Leader != "" {
 				led = time.Now()
-			} else if time.Since(led) >= patience {
+			} else if time.Since(led) >= n.stretch(patience) {
 				tick = nil
 				giveUp(errQuorumGone)
 				plan.hurry(patience, errQuorumGone)

@@ -37,7 +37,7 @@ func (n *Node) audit(ctx context.Context, act audit.Act, name string) {
 		if to == "" || to == n.name {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, auditWait)
+		ctx, cancel := context.WithTimeout(ctx, n.stretch(auditWait))
 		_, err := n.wire.Call(ctx, to, methodAudit, []byte(string(act)+"\n"+name))
 		cancel()
 		if err == nil {

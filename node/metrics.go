@@ -93,6 +93,7 @@ func DescribeMetrics() []Metric {
 func metricsOf(r *Report, a *Activity, counters *queueCounters, class func(name string) string) exposition {
 	var t exposition
 	r.metrics(&t)
+	r.SchedulingDelay.metrics(&t)
 	r.Backups.metrics(&t)
 	if r.State != nil {
 		r.State.metrics(&t)

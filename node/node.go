@@ -50,6 +50,8 @@ type Node struct {
 	stopReloading func()                   // of SecretFile; nil before the transport exists
 	secrets       atomic.Pointer[[][]byte] // those in use
 
+	started atomic.Pointer[consensus.Engine] // engine, for goroutines that log while the node starts
+
 	// The rooms, from the ground up. Each uses those above it here and none below; start
 	// builds them in this order. One that start did not come to is nil.
 	wire     *transport.Transport
@@ -114,6 +116,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
+	cfg.Logger = slog.New(delayHandler{cfg.Logger.Handler(), &n.started})
 	record := n.metrics
 	if env.NoMetrics {
 		record = nil
@@ -184,11 +187,12 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return err
 	}
+	n.started.Store(n.engine)
 	n.watchForPolicy(n.engine)
 	n.startBackups(&cfg, backupKeys)
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
-	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
+	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.again {
 		n.succeed(cfg.Logger)
 	}

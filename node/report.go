@@ -45,6 +45,9 @@ type Report struct {
 	// disappeared since the start, and what to do. They are "" otherwise.
 	AddressLost string `json:"address_lost,omitempty"`
 	DirLost     string `json:"dir_lost,omitempty"`
+
+	// SchedulingDelay is nil only in a report that was decoded from an older build, which measures none.
+	SchedulingDelay *SchedulingDelay `json:"scheduling_delay,omitempty"`
 }
 
 // State is what the whole cluster shares. Sums of times are in cluster time, which stands
@@ -101,12 +104,16 @@ const (
 	maxMembers = 1000
 	// reportWait is how long a report waits for an answer: it must come when there is none, too.
 	reportWait = time.Second
+	// lateReportWait is the most that scheduling delay makes of it, so that a scrape ends within 10 s.
+	lateReportWait = 4 * time.Second
 )
 
 // Report sums everything up. Its State is at most a second old, unless it says that it is
 // stale. It takes less than a millisecond of this node's replica, or of the leader's if this node
 // has no current one. When nobody answers for two seconds the error Is [consensus.ErrNoQuorum] and
 // the report is complete but for its State. After Close the error is [consensus.ErrClosed].
+//
+// While this node or a voter waits for a processor, each of those seconds is stretched to at most four.
 func (a *Admin) Report(ctx context.Context) (Report, error) {
 	n := a.node
 	status, err := n.Status(ctx)
@@ -131,6 +138,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	tcp := n.wire.TCPStats()
 	r.TCPConnections, r.TCPRefused = tcp.Open, tcp.Refused
 	r.AddressLost, r.DirLost = n.environment.address.text(), n.environment.dir.text()
+	r.SchedulingDelay = n.schedulingDelay()
 	members := slices.Collect(n.Members())
 	r.Members = Excerpt[membership.Member]{len(members), len(members), members[:min(len(members), maxMembers)]}
 	if err != nil {
@@ -139,13 +147,14 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	return r, nil
 }
 
-// currentState reads a state that is at most reportWait old. A node that has a leader but no
+// currentState reads a state that is at most reportWait old, plus scheduling delay. A node that has a leader but no
 // current replica asks that leader: the state is stale only when no quorum is in reach.
 func (n *Node) currentState(ctx context.Context, status Status) (*State, error) {
-	ctx, cancel := context.WithTimeout(ctx, reportWait)
+	wait := min(n.stretch(reportWait), lateReportWait)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if status.Leader == "" || status.Applied > 0 {
-		s, err := n.state(ctx, reportWait)
+		s, err := n.state(ctx, wait)
 		if status.Leader == "" || !errors.Is(err, consensus.ErrStale) {
 			return s, err
 		}
@@ -155,7 +164,7 @@ func (n *Node) currentState(ctx context.Context, status Status) (*State, error) 
 
 // lastState reads a state of any age, and marks it as stale.
 func (n *Node) lastState(ctx context.Context) (*State, error) {
-	ctx, cancel := context.WithTimeout(ctx, reportWait)
+	ctx, cancel := context.WithTimeout(ctx, min(n.stretch(reportWait), lateReportWait))
 	defer cancel()
 	s, err := n.state(ctx, consensus.AnyAge)
 	if err == nil {

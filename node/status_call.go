@@ -19,10 +19,13 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			operator.Network
 
 			Backups *BackupStatus `json:"backups,omitempty"`
+
+			Delay      *SchedulingDelay         `json:"scheduling_delay"`
+			PeerDelays map[string]time.Duration `json:"peer_delays_ns,omitempty"`
 		}
 		if string(req) == operator.CheckReady {
 			answer.Attempts = operator.AttemptsOf(n.metrics)
-			ctx, cancel := context.WithTimeout(ctx, operator.ReadyWait)
+			ctx, cancel := context.WithTimeout(ctx, min(n.stretch(operator.ReadyWait), 2*operator.ReadyWait))
 			defer cancel()
 			if err := n.engine.Ready(ctx); err != nil {
 				answer.NotReady = err.Error()
@@ -41,6 +44,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		}
 		_, answer.SocketShortage = n.wire.Shortages()
 		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.address.text(), n.environment.dir.text(), cfg.TCP.String()
+		answer.Delay, answer.PeerDelays = n.schedulingDelay(), n.engine.PeerDelays()
 		n.host.Describe(&answer.Details)
 		return json.Marshal(&answer)
 	}

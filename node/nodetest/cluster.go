@@ -83,6 +83,7 @@ type Cluster struct {
 	links map[[2]int]memnet.Rule // by sender and receiver
 
 	retain seam.Retention
+	wrap   func(i int, conn net.PacketConn) net.PacketConn // nil outside this package's tests
 }
 
 // Option changes a Cluster before it starts.
@@ -94,6 +95,7 @@ type settings struct {
 	tune []func(i int, c *node.Config)
 
 	retain seam.Retention
+	wrap   func(i int, conn net.PacketConn) net.PacketConn
 }
 
 // Seed sets the seed from which all loss, jitter and duplication follows, as far as
@@ -145,7 +147,7 @@ func layOut(t testing.TB, n int, s settings, network *memnet.Net, subnet int) *C
 	if n < 1 {
 		t.Fatalf("nodetest: a cluster of %d nodes: use 1 or more", n)
 	}
-	c := &Cluster{t: t, net: network, nodes: make([]*node.Node, n), link: s.link, links: map[[2]int]memnet.Rule{}, retain: s.retain}
+	c := &Cluster{t: t, net: network, nodes: make([]*node.Node, n), link: s.link, links: map[[2]int]memnet.Rule{}, retain: s.retain, wrap: s.wrap}
 	var addrs []string
 	for i := range n {
 		addrs = append(addrs, fmt.Sprintf("127.0.%d.%d:7946", subnet, i+1))
@@ -207,7 +209,13 @@ func (c *Cluster) start1(ctx context.Context, i int) error {
 }
 
 func (c *Cluster) launch(ctx context.Context, i int) (*node.Node, error) {
-	env := seam.Env{FS: c.disks[i], Retain: c.retain, Listen: func(addr string) (net.PacketConn, error) { return c.net.Listen(addr) }}
+	env := seam.Env{FS: c.disks[i], Retain: c.retain, Listen: func(addr string) (net.PacketConn, error) {
+		conn, err := c.net.Listen(addr)
+		if err != nil || c.wrap == nil {
+			return conn, err
+		}
+		return c.wrap(i, conn), nil
+	}}
 	return node.Start(seam.With(ctx, env), c.cfgs[i])
 }
 

@@ -3,8 +3,10 @@ package nodetest
 import (
 	"context"
 	"math/rand/v2"
+	"net"
 	"testing"
 
+	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
@@ -18,6 +20,13 @@ func (c *Cluster) Disk(i int) *vfs.Mem { return c.disks[i] }
 func Retain(entries int, snapshot, trail, keep int64) Option {
 	return func(s *settings) {
 		s.retain = seam.Retention{Entries: entries, Snapshot: snapshot, Trail: trail, Keep: keep}
+	}
+}
+
+// Loaded makes node i late by loads[i].
+func Loaded(loads []lagtest.Load) Option {
+	return func(s *settings) {
+		s.wrap = func(i int, conn net.PacketConn) net.PacketConn { return loads[i].Wrap(conn) }
 	}
 }
 

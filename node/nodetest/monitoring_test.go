@@ -27,6 +27,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
@@ -57,6 +58,7 @@ type scraped struct {
 	backups          string // the directory
 	leader, follower int
 	client           *node.Node
+	loads            []lagtest.Load
 	jobs             *workqueue.Queue[string]
 
 	series  map[string][]string // a value for each scrape, in promtool's notation
@@ -68,12 +70,13 @@ type scraped struct {
 func record(t *testing.T, scenario func(s *scraped)) (s *scraped) {
 	store := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
+		loads := make([]lagtest.Load, 4)
+		c := nodetest.New(t, 4, nodetest.Loaded(loads), nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.NonVoter, cfg.ReplaceAfter = i == 3, time.Hour
 			cfg.Backups.Store = backup.Dir(store)
 		}))
 		leader := c.Index(c.WaitLeader(t.Context()))
-		s = &scraped{Cluster: c, t: t, backups: store, leader: leader, follower: (leader + 1) % 3, client: c.Node(3), series: map[string][]string{}}
+		s = &scraped{Cluster: c, t: t, backups: store, leader: leader, follower: (leader + 1) % 3, client: c.Node(3), loads: loads, series: map[string][]string{}}
 		s.jobs = handle(t, s.client, workqueue.Config{}, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) error { return nil })
 		s.work()
 		time.Sleep(healthSettle)
@@ -221,6 +224,10 @@ var alertFaults = []struct {
 			return nil
 		})
 		s.run(3*scrapeInterval, s.work)
+	}},
+	{alert: "SchedulingDelay", fault: func(s *scraped) {
+		s.loads[3].Set(300 * time.Millisecond)
+		s.run(3*time.Minute, nil)
 	}},
 	{alert: "AddressLost", fault: func(s *scraped) {
 		s.run(scrapeInterval, nil)
@@ -395,10 +402,15 @@ func TestMonitoringFiresEveryAlert(t *testing.T) {
 }
 
 // recordHealthy runs work with a long leadership, a few busy locks and one change of the Raft leader.
+// One voter's host is fully used, and it is far later for a few seconds.
 func recordHealthy(t *testing.T) *scraped {
 	return record(t, func(s *scraped) {
 		s.campaign(`a "b" \ ü/1`)
 		require.NoError(s.t, s.client.Admin().Transfer(s.t.Context(), s.Node(s.follower).Name()))
+		busy := &s.loads[(s.follower+1)%3]
+		busy.Set(time.Second)
+		time.Sleep(8 * time.Second)
+		s.run(scrapeInterval, func() { time.AfterFunc(time.Second, func() { busy.Set(40 * time.Millisecond) }) })
 		s.run(7*time.Minute, func() {
 			for range 5 {
 				s.work()

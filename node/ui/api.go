@@ -85,7 +85,7 @@ func (d *dashboard) serveView(w http.ResponseWriter, r *http.Request, name strin
 		writeError(w, fmt.Errorf("view %s: %w", display.Quote(name), errNotFound))
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), stretch(d.node, viewTimeout))
 	defer cancel()
 	if _, err := d.node.Status(ctx); err != nil {
 		writeError(w, fmt.Errorf("node %s: %w", d.node.Name(), err))

@@ -22,7 +22,7 @@ type sitesView struct {
 
 func (d *dashboard) sites(ctx context.Context, r request) (any, error) {
 	var v sitesView
-	brief, cancel := context.WithTimeout(ctx, queryTimeout)
+	brief, cancel := context.WithTimeout(ctx, stretch(d.node, queryTimeout))
 	defer cancel()
 	var err error
 	if v.Sites, err = d.federation().List(brief); err != nil {

@@ -22,6 +22,8 @@ type diagnosis struct {
 	Findings []doctor.Finding  `json:"findings"`
 	Faults   map[string]string `json:"faults"` // by node
 	Err      string            `json:"err,omitempty"`
+
+	Delays map[string]time.Duration `json:"scheduling_delays_ns"` // by node, of those that report one
 }
 
 // examiner runs the doctor while somebody looks at the overview. All visitors share its results.
@@ -47,7 +49,7 @@ func examine(ctx context.Context, d *doctor.Doctor) *diagnosis {
 	s, err := d.Survey(ctx)
 	if err == nil {
 		found.Findings, err = d.Examine(ctx, s)
-		found.Faults = s.Faults
+		found.Faults, found.Delays = s.Faults, s.Delays
 	}
 	if err != nil {
 		found.Err = err.Error()

@@ -163,7 +163,7 @@ func (r *recorder) sample(ctx context.Context, first bool) {
 
 // probeQuorum makes a read that needs no permission.
 func (r *recorder) probeQuorum(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, sampleEvery)
+	ctx, cancel := context.WithTimeout(ctx, stretch(r.node, sampleEvery))
 	defer cancel()
 	_, err := r.node.Consensus().Query(ctx, &command.Query{Kind: command.QueryKey})
 	return err == nil

@@ -45,7 +45,7 @@ func New(n *node.Node) *Doctor {
 }
 
 // Examine asks every live member about itself and returns the findings, the most severe first.
-// It sets s.Faults, and completes the list of queues in s.State.
+// It sets s.Faults and s.Delays, and completes the list of queues in s.State.
 func (d *Doctor) Examine(ctx context.Context, s *Survey) ([]Finding, error) {
 	e := &examination{Survey: s, now: time.Now()}
 	up := s.Names(Member.Up)
@@ -67,7 +67,7 @@ func (d *Doctor) Examine(ctx context.Context, s *Survey) ([]Finding, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	s.Faults = faultsOf(e.views)
+	s.Faults, s.Delays = faultsOf(e.views), delaysOf(e.views)
 	for name := range e.refused {
 		s.Faults[name] = "refused"
 	}
@@ -82,7 +82,7 @@ type subject struct {
 
 // read reads the subjects concurrently, and reports those that the checks will see only in part.
 func (d *Doctor) read(ctx context.Context, e *examination, subjects []subject) {
-	ctx, cancel := d.Limit(ctx, readWait)
+	ctx, cancel := d.Limit(ctx, d.host.Stretch(readWait))
 	defer cancel()
 	errs := make([]error, len(subjects))
 	var wg sync.WaitGroup

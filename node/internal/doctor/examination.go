@@ -73,6 +73,7 @@ type examination struct {
 func (e *examination) diagnose() []Finding {
 	e.checkQuorum()
 	e.checkRefusals()
+	e.checkDelays()
 	e.checkStandbys()
 	e.checkMembers()
 	e.checkNodes()

@@ -19,7 +19,7 @@ func (e *examination) checkNodes() {
 		case v.denied() != nil:
 			e.report(Warning, "denied", "Use a certificate whose role has Monitor, and check that all nodes have the same policy.", "%s does not answer this command: %s.", v.name, v.denied())
 		case v.err != nil:
-			e.report(Warning, "unreachable", "If it has just stopped, it will soon be listed as failed. Otherwise check its advertised address and the firewall.",
+			e.report(Warning, "unreachable", e.unreachableAdvice(v.name),
 				"%s is listed as alive, but does not answer this command.", v.name)
 		case v.Err != "":
 			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, hidden(v.Err))
@@ -45,6 +45,13 @@ func (e *examination) checkNodes() {
 				"The UDP socket of %s has dropped packets in the last minute: %s.", v.name, v.SocketShortage)
 		}
 	}
+}
+
+func (e *examination) unreachableAdvice(name string) string {
+	if e.late(name) {
+		return e.delayAdvice([]string{name})
+	}
+	return "If it has just stopped, it will soon be listed as failed. If its log shows no scheduling delay, check its advertised address and the firewall."
 }
 
 // stuckAtEntry reports whether the state machine has panicked in a log entry. The second text is that of

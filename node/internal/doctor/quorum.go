@@ -36,10 +36,11 @@ func (e *examination) checkQuorum() {
 			e.report(Error, "voter_down", "Start it with its data directory.", "Of the voters, %s down.", namesAre(dead))
 		}
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Note.Cluster != 0 }):
-		e.report(Error, "bootstrap", "Start any missing nodes. If they are running, check their Advertise, and that UDP is not blocked between them. Check that all have the same Expect, Voters and Pace, and that their Join names each other.",
+		e.report(Error, "bootstrap", "Start any missing nodes. Check that all have the same Expect, Voters and Pace, and that their Join names each other. "+
+			e.unlessLate("If they are running, check their Advertise, and that UDP is not blocked between them.", e.Names(Member.Up)...),
 			"The cluster has not bootstrapped.%s", says)
 	case led != "":
-		e.report(Error, "reachability", "Open the UDP ports of the voters to this machine, or use --addr tcp://HOST:PORT of a node that accepts TCP.",
+		e.report(Error, "reachability", e.unlessLate("Open the UDP ports of the voters to this machine, or use --addr tcp://HOST:PORT of a node that accepts TCP.", e.lateVoters()...),
 			"The nodes have a leader, %s, but this command cannot reach it.", led)
 	case e.guessed && 2*len(lost) >= voters && len(lost) > 0:
 		e.report(Error, "quorum", e.lostVotersAdvice(),
@@ -53,6 +54,8 @@ func (e *examination) checkQuorum() {
 	case len(stalled) > 0:
 		e.report(Error, "quorum", "Follow the findings about those nodes, and keep every data directory.",
 			"There is no quorum, so all calls wait: of the voters, %s unable to write.", namesAre(stalled))
+	case len(e.lateVoters()) > 0:
+		e.report(Error, "quorum", e.delayAdvice(e.lateVoters()), "No quorum has answered in time, although a majority of the voters is listed as alive.")
 	default:
 		e.report(Error, "quorum", "Check that the voters are running and reach each other (over UDP, unless TCP is set to always), and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
 			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
@@ -74,12 +77,12 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	case voters == 2:
 		e.report(Warning, "redundancy", "Start a third node that can vote.", "The cluster has two voters, so it stops if either fails.")
 	case e.Raft.Tolerates == 0:
-		e.report(Warning, "redundancy", "Run 'clatter voters' to see which voter has no lag figure, and check its network and disk.",
+		e.report(Warning, "redundancy", e.unlessLate("Run 'clatter voters' to see which voter has no lag figure, and check its network and disk.", e.lateVoters()...),
 			"One more failure stops the cluster: not all of its %d voters follow the leader.", voters)
 	}
 	for _, m := range e.Members {
 		if lag := e.Raft.Lag[m.Name]; lag > maxLag {
-			e.report(Warning, "lag", "Check its disk and network, unless it has just started.", "%s is %d log entries behind the leader.", m.Name, lag)
+			e.report(Warning, "lag", e.unlessLate("Check its disk and network, unless it has just started.", m.Name), "%s is %d log entries behind the leader.", m.Name, lag)
 		}
 	}
 }
@@ -98,6 +101,9 @@ func (e *examination) lostVotersAdvice() string {
 	if len(e.refusingAddrs())+len(e.refused) > 0 {
 		return "Start them with their data directories, and keep every directory. If they are running, they may be refused: compare their secret, certificates and cluster name."
 	}
+	if late := e.lateVoters(); len(late) > 0 {
+		return "Start those that have stopped, and keep every data directory. If they are running: " + e.delayAdvice(late)
+	}
 	if len(e.Names(func(m Member) bool { return m.Note.Cluster != 0 && !m.Note.NoDir })) == 0 {
 		return "Check the network first. No node in sight has a data directory: if the voters had none and have stopped, " +
 			"replace them. If the cluster does not continue within two minutes, make sure that they have stopped, and run 'clatter voters reset'. " +
@@ -112,7 +118,7 @@ func (e *examination) lostVotersAdvice() string {
 
 func (e *examination) checkStandbys() {
 	if missing := e.Raft.MissingStandbys; len(missing) > 0 {
-		e.report(Warning, "standbys", "Read their logs and the leader's. Check their disks and advertised addresses, and upgrade them if they run an older build.",
+		e.report(Warning, "standbys", e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses, and upgrade them if they run an older build.", missing...),
 			"The cluster lacks %s, so a failed voter may not be replaced: %s running and allowed to vote, but not following the log.", display.Count(len(missing), "standby"), namesAre(missing))
 	}
 }

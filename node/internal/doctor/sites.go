@@ -3,6 +3,8 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"slices"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/site"
@@ -17,6 +19,16 @@ func (d *Doctor) readSites(ctx context.Context, e *examination) error {
 	return cmp.Or(mirrorsErr, listErr)
 }
 
+// unreachableSiteAdvice names a delay only if it is long enough to silence a gateway for seconds.
+func (e *examination) unreachableSiteAdvice() string {
+	for _, s := range e.sites {
+		if late := slices.DeleteFunc(slices.Clone(s.Gateways), func(name string) bool { return e.Delays[name] < time.Second }); s.Local && len(late) > 0 {
+			return e.delayAdvice(late)
+		}
+	}
+	return "Check that its gateways are running, that their UDP ports are open to the gateways here, and that both sides have the same site secret."
+}
+
 func (e *examination) checkSites() {
 	for _, s := range e.sites {
 		switch {
@@ -24,7 +36,7 @@ func (e *examination) checkSites() {
 			e.report(Error, "site_conflict", "'clatter sites' lists the gateways. Give one of the clusters another site name, or stop its gateways.",
 				"Two clusters claim the site name %s, so calls to it fail.", display.Quote(s.Name))
 		case !s.Reachable && !s.Local:
-			e.report(Warning, "site_unreachable", "Check that its gateways are running, that their UDP ports are open to the gateways here, and that both sides have the same site secret.",
+			e.report(Warning, "site_unreachable", e.unreachableSiteAdvice(),
 				"Site %s is unreachable.", display.Quote(s.Name))
 		}
 	}

@@ -59,7 +59,7 @@ func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 
 // probeQuorum waits briefly for a quorum, for commands that go on without one.
 func (d *Doctor) probeQuorum(ctx context.Context) error {
-	ctx, cancel := d.Limit(ctx, briefWait)
+	ctx, cancel := d.Limit(ctx, d.host.Stretch(briefWait))
 	defer cancel()
 	if !d.host.Observer { // Ready also fails for faults of a member's own replica
 		_, err := d.node.Consensus().Query(ctx, &command.Query{Kind: command.QueryKey})
@@ -152,6 +152,9 @@ type Survey struct {
 
 	// Faults says by name, in a few words, why a running node cannot do its part.
 	Faults map[string]string
+
+	// Delays has the scheduling delay of each node by name. A node that reports none is left out.
+	Delays map[string]time.Duration
 }
 
 // Survey looks at the cluster, with or without a quorum.

@@ -25,6 +25,9 @@ type nodeView struct {
 	operator.Network
 	Backups *node.BackupStatus `json:"backups"`
 
+	Delay      *node.SchedulingDelay    `json:"scheduling_delay"` // nil from builds that measure none
+	PeerDelays map[string]time.Duration `json:"peer_delays_ns"`
+
 	name     string
 	received time.Time
 	err      error // why there is no answer
@@ -35,6 +38,9 @@ func (v *nodeView) unsupported() bool {
 	remote, ok := errors.AsType[*transport.RemoteError](v.err)
 	return ok && remote.Code == transport.NotFound
 }
+
+// silent reports that the node has given no answer, not even a refusal.
+func (v *nodeView) silent() bool { return v.err != nil && !v.unsupported() && v.denied() == nil }
 
 // denied returns the node's refusal if this command lacks the permission to ask it, or nil.
 func (v *nodeView) denied() *consensus.DeniedError { return access.Remote(v.err) }
@@ -97,7 +103,7 @@ func (d *Doctor) askAll(ctx context.Context, names []string, request string) <-c
 		go func() {
 			turns <- struct{}{}
 			defer func() { <-turns }()
-			ctx, cancel := d.Limit(ctx, briefWait)
+			ctx, cancel := d.Limit(ctx, d.host.Stretch(briefWait))
 			defer cancel()
 			v := &nodeView{name: name}
 			answer, err := d.ask(ctx, name, []byte(request))

@@ -31,7 +31,8 @@ func Observer(ctx context.Context) ObserveFunc {
 // [Details]. The first release does not have it.
 const MethodStatus = "node/status"
 
-// CheckReady, as the request, has the node fill in Details.NotReady, which may take ReadyWait.
+// CheckReady, as the request, has the node fill in Details.NotReady, which may take ReadyWait, or
+// twice as long under scheduling delay.
 const (
 	CheckReady = "ready"
 	ReadyWait  = 900 * time.Millisecond

@@ -9,15 +9,16 @@ import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, 
 import {eventList} from './events.js';
 
 const LISTED_NODES = 25;
+const HARMFUL_DELAY_NS = 200e6; // from here on doctor warns
 
 // nodesOf joins gossip and Raft. A voter that gossip has forgotten still counts toward the quorum.
 function nodesOf({raft, members, doctor}) {
   const voters = raft.voters ?? [], standbys = raft.standbys ?? [];
   const byName = new Map([...voters, ...standbys].map(name => [name, {name, state: 'unknown'}]));
   for (const m of members.rows ?? []) byName.set(m.name, m);
-  const faults = new Map(Object.entries(doctor.faults ?? {}));
+  const faults = new Map(Object.entries(doctor.faults ?? {})), delays = new Map(Object.entries(doctor.scheduling_delays_ns ?? {}));
   const role = name => name === raft.leader ? 'leader' : voters.includes(name) ? 'voter' : standbys.includes(name) ? 'standby' : 'client';
-  return [...byName.values()].map(n => ({...n, role: role(n.name), fault: faults.get(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+  return [...byName.values()].map(n => ({...n, role: role(n.name), fault: faults.get(n.name), delay: delays.get(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
 }
 
 function figures(data, nodes) {
@@ -76,6 +77,13 @@ function nodeActions(n) {
   ];
 }
 
+// schedulingDelay shows a dash for a node that reports none, such as one of an older build.
+function schedulingDelay(ns) {
+  if (ns == null) return muted('–');
+  if (ns === 0) return muted('< 10 ms');
+  return ns >= HARMFUL_DELAY_NS ? badge(seconds(ns / 1e9), 'warn') : seconds(ns / 1e9);
+}
+
 function nodeTable(nodes, {raft, members}, all) {
   const tones = {alive: 'good', failed: 'bad', unknown: 'bad'}, usual = n => Number(n.role === 'client' && n.state === 'alive');
   const listed = all || nodes.length <= LISTED_NODES ? nodes : nodes.toSorted((a, b) => usual(a) - usual(b)).slice(0, LISTED_NODES);
@@ -88,6 +96,7 @@ function nodeTable(nodes, {raft, members}, all) {
     some('zone') && ['Zone', n => n.zone],
     some('labels') && ['Labels', n => Object.entries(n.labels ?? {}).map(([k, v]) => badge(`${k}=${v}`))],
     ['Build level', n => raft.build_levels?.[n.name] ?? muted('–'), 'num'],
+    ['Scheduling delay', n => schedulingDelay(n.delay), 'num'],
     raft.lag && ['Lag', n => raft.lag[n.name] ?? muted('–'), 'num'],
     actionColumn(nodeActions),
   ], {key: n => n.name}));
