@@ -168,6 +168,19 @@ var (
 	errRetired   = errors.New("connection takes no new streams")
 )
 
+// canceledError is a stream that one end has given up. Its text leaves out QUIC's code, which reads like a
+// fault of the network.
+type canceledError struct{ cause *quic.StreamError }
+
+func (e canceledError) Error() string {
+	if e.cause.Remote {
+		return errCanceled.Error() + " by the peer, which has stopped waiting"
+	}
+	return errCanceled.Error()
+}
+
+func (e canceledError) Unwrap() []error { return []error{errCanceled, e.cause} }
+
 // meaning translates an error of quic-go, so that callers can test for ours. The
 // original stays in the chain.
 func meaning(err error) error {
@@ -182,7 +195,9 @@ func meaning(err error) error {
 			known = ErrClosed
 		}
 	} else if str, ok := errors.AsType[*quic.StreamError](err); ok {
-		known = streamMeaning[str.ErrorCode]
+		if known = streamMeaning[str.ErrorCode]; str.ErrorCode == streamCanceled {
+			return canceledError{str}
+		}
 	}
 	if known == nil {
 		return err
