@@ -164,7 +164,7 @@ func (c *Client) warnOfBacklog() {
 	c.mu.Unlock()
 	if due {
 		c.cfg.Logger.Warn("consensus: writes are held back because the cluster applies them more slowly than this node makes them: "+
-			"write less at once, or check the network, disks and CPU of the voters",
+			"write less at once, or run 'clatter doctor' to see whether a voter is slow",
 			"calls", backlog.Calls, "bytes", backlog.Bytes, "waited", waited.Round(time.Millisecond))
 	}
 }
