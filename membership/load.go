@@ -2,43 +2,33 @@ package membership
 
 import (
 	"errors"
-	"runtime"
-	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // A process that is short of CPU sees late answers. If it responded with more pings and handshakes, it
 // would never catch up. So that work slows down with the time that goroutines wait for a processor.
 const (
 	busyDelay  = 20 * time.Millisecond // a shorter wait is normal
-	loadMemory = 2 * time.Second       // how long the longest wait counts
 	maxBackoff = 5 * time.Second
 )
 
-// load remembers the longest recent wait for a processor.
-type load struct {
-	mu      sync.Mutex
-	longest time.Duration
-	at      time.Time
-}
+// load derives the pauses of gossip from the node's scheduling delay.
+type load struct{ node lag.Source }
 
-// delay yields the processor once, and returns the longest recent wait, or 0 if that is normal.
+// delay returns the longest recent wait for a processor, or 0 if that is normal.
 func (l *load) delay() time.Duration {
-	began := time.Now()
-	runtime.Gosched()
-	return l.record(time.Since(began), time.Now())
+	if longest, _ := l.node.SchedulingDelay(); longest >= busyDelay {
+		return longest
+	}
+	return 0
 }
 
-func (l *load) record(waited time.Duration, now time.Time) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if waited >= l.longest || now.Sub(l.at) > loadMemory {
-		l.longest, l.at = waited, now
-	}
-	if l.longest < busyDelay {
-		return 0
-	}
-	return l.longest
+// tickBackoff is added to each tick of the detector. At any cluster size, the shortest check then
+// lasts for the two waits of a ping and its answer.
+func (l *load) tickBackoff(members int) time.Duration {
+	return max(l.backoff(members), lag.Allowance(l.delay(), 2)/confirmTicks)
 }
 
 // dialBackoff is added to the pause between two rounds of dials to seeds.

@@ -21,7 +21,7 @@ func (l *List) monitor() {
 		do, idle := l.stepDetector()
 		l.perform(do)
 		// A whole tick passes whatever happens, because the detector takes each step for one.
-		timer.Reset(tick + l.Backoff())
+		timer.Reset(tick + l.port.load.tickBackoff(l.size()))
 		select {
 		case <-timer.C:
 		case <-l.ctx.Done():

@@ -12,11 +12,13 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/transport"
 )
 
 // wire is what of a transport.Transport carries gossip.
 type wire interface {
+	lag.Source
 	Self() transport.Peer
 	SetGossipName(name string)
 	WritePacket(b []byte, to netip.AddrPort, name string) error
@@ -63,6 +65,7 @@ func newPort(w wire, l *logs) *port {
 	p := &port{
 		foreign: foreigners{logs: l, at: map[netip.AddrPort]time.Time{}},
 		wire:    w,
+		load:    load{w},
 		shuns:   func(string, netip.AddrPort) bool { return false },
 		expects: func(netip.AddrPort, transport.Peer) bool { return true },
 		pace:    func([]byte) {},
@@ -91,7 +94,7 @@ func (p *port) receive() {
 				acksIn(in.Data, *answered)
 			}
 			// memberlist would fill its answer with news, which costs many times as much.
-			if ack, to := ackFor(in.Data); ack != nil && p.load.record(0, time.Now()) > 0 && !p.shuns(to.address().Name, to.addr) {
+			if ack, to := ackFor(in.Data); ack != nil && p.load.delay() > 0 && !p.shuns(to.address().Name, to.addr) {
 				_ = p.wire.WritePacket(ack, to.addr, to.address().Name) // a loss like any other
 				continue
 			}

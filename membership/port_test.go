@@ -23,6 +23,7 @@ type fakeWire struct {
 	packets chan transport.Packet
 	conns   chan net.Conn
 	write   error
+	delay   time.Duration
 	dial    func(ctx context.Context) (net.Conn, error)
 }
 
@@ -38,6 +39,8 @@ func (f *fakeWire) WritePacket([]byte, netip.AddrPort, string) error { return f.
 func (f *fakeWire) Packets() <-chan transport.Packet                 { return f.packets }
 func (f *fakeWire) GossipConns() <-chan net.Conn                     { return f.conns }
 func (f *fakeWire) Connected(string) bool                            { return false }
+
+func (f *fakeWire) SchedulingDelay() (longest, typical time.Duration) { return f.delay, f.delay }
 
 func (f *fakeWire) DialGossip(ctx context.Context, _ netip.AddrPort, _ string) (net.Conn, error) {
 	return f.dial(ctx)

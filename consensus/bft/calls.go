@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -229,7 +230,7 @@ func (c *cluster) sendLoop() {
 		case <-c.ctx.Done():
 			return
 		case <-c.sendable:
-			mailbox.Yield() // callers that one letter has woken together share the batch
+			lag.Yield() // callers that one letter has woken together share the batch
 		case <-timer.C:
 			armed = false
 			c.expire(time.Now())

@@ -11,7 +11,7 @@ import (
 const (
 	slowYield     = 5 * time.Millisecond
 	slowYields    = 3
-	verySlowYield = 100 * time.Millisecond
+	verySlowYield = 50 * time.Millisecond
 )
 
 // witnesses is the number of running Meters that find the run queue long. The queue belongs to the
@@ -32,8 +32,30 @@ func Yield() {
 
 // runQueue is what one Meter has seen of the run queue.
 type runQueue struct {
-	slow uint8 // a bit for each of the last yields
-	long bool
+	slow    uint8 // a bit for each of the last yields
+	long    atomic.Bool
+	overdue *time.Timer // fires while a very slow yield still waits
+	fired   chan struct{}
+}
+
+func newRunQueue() *runQueue {
+	q := &runQueue{fired: make(chan struct{}, 1)}
+	q.overdue = time.AfterFunc(time.Hour, func() {
+		q.report(true)
+		q.fired <- struct{}{}
+	})
+	q.overdue.Stop()
+	return q
+}
+
+func (q *runQueue) sample() {
+	began := time.Now()
+	q.overdue.Reset(verySlowYield)
+	runtime.Gosched()
+	if !q.overdue.Stop() {
+		<-q.fired
+	}
+	q.add(time.Since(began))
 }
 
 func (q *runQueue) add(yield time.Duration) {
@@ -45,11 +67,10 @@ func (q *runQueue) add(yield time.Duration) {
 }
 
 func (q *runQueue) report(long bool) {
-	switch {
-	case long && !q.long:
+	switch was := q.long.Swap(long); {
+	case long && !was:
 		witnesses.Add(1)
-	case !long && q.long:
+	case !long && was:
 		witnesses.Add(-1)
 	}
-	q.long = long
 }

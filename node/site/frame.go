@@ -5,11 +5,11 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
-	"runtime"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 )
@@ -218,7 +218,7 @@ func (o *outbox) run(ctx context.Context, c conn) {
 	for last := false; !last; {
 		select {
 		case <-o.ready:
-			runtime.Gosched() // lets the senders that are runnable join the batch
+			lag.Yield() // lets the senders that are runnable join the batch
 		case <-ctx.Done():
 			last = true
 		}

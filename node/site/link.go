@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // link is one stream of a client. client.mu guards the fields that change.
@@ -172,7 +172,7 @@ func (c *client) write(ctx context.Context, l *link, s conn) {
 	for {
 		select {
 		case <-l.ready:
-			runtime.Gosched() // lets the callers that are runnable join the batch
+			lag.Yield() // lets the callers that are runnable join the batch
 		case <-ctx.Done():
 			return
 		}

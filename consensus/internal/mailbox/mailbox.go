@@ -1,7 +1,6 @@
 package mailbox
 
 import (
-	"runtime"
 	"sync"
 )
 
@@ -18,11 +17,6 @@ func (b Signal) Notify() {
 	default:
 	}
 }
-
-// Yield lets other goroutines run first. Callers that were woken together then queue their next
-// commands before the first is taken, so that they share one frame, entry and write. On an idle
-// machine it returns at once.
-func Yield() { runtime.Gosched() }
 
 // Mailbox is a queue with many producers and one consumer, which takes everything at once. What
 // arrives while the consumer is busy forms the next batch, without a timer.
