@@ -18,6 +18,9 @@ const (
 	// leaderPatience is how long a leader waits for a silent quorum at least. When a load begins at the
 	// followers, even their report of it is late.
 	leaderPatience = second
+
+	// lateCommit is the scheduling delay from which it, and not the size of an entry, decides how long a commit takes.
+	lateCommit = 50 * msec
 )
 
 // lateness keeps a replica from taking a busy process, its own or a peer's, for a failed one.
@@ -52,6 +55,7 @@ type peerDelay struct {
 func (r *Replica) Late(delay uint64, missed int) {
 	r.late.own = min(delay, MaxDelay)
 	r.late.count(0, missed)
+	r.load.late = r.state == raft.StateLeader && r.late.delaysCommits(r.voters)
 }
 
 // PeerDelay returns the scheduling delay in ns that a peer reported with its last answer. reported is
@@ -129,6 +133,17 @@ func (l *lateness) awaitsQuorum(self uint64, voters []uint64) bool {
 	}
 	quorum := len(voters)/2 + 1
 	return prompt < quorum && prompt+late >= quorum
+}
+
+// delaysCommits reports whether a leader is late itself, or has no quorum without a late voter.
+func (l *lateness) delaysCommits(voters []uint64) bool {
+	late := 0
+	for _, id := range voters {
+		if p := l.peers[id]; p != nil && p.delay >= lateCommit {
+			late++
+		}
+	}
+	return l.own >= lateCommit || len(voters)-late <= len(voters)/2
 }
 
 // carriesDelay reports whether the RejectHint of such a message, which Raft does not use there, is its

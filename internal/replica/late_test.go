@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -116,4 +117,22 @@ func TestOnlyARecentAnswerOfANewBuildReportsADelay(t *testing.T) {
 	c.pass(electionTimeout + 4*someDelay)
 	_, reported = leader.PeerDelay(2)
 	require.False(t, reported)
+}
+
+func TestEntriesAreLargerOnlyWhileCommitsWaitForAProcessor(t *testing.T) {
+	cmds := slices.Repeat([][]byte{make([]byte, 1<<10)}, 100)
+	for _, test := range []struct {
+		late []uint64
+		want int
+	}{{nil, leastLoad}, {[]uint64{2}, leastLoad}, {[]uint64{2, 3}, lateLoad}, {[]uint64{1}, lateLoad}} {
+		c := newCluster(t, 3)
+		leader := c.elect(1)
+		for _, id := range test.late {
+			c.nodes[id].Late(someDelay, 0)
+		}
+		c.pass(second)
+		leader.Late(leader.late.own, 0)
+		_, bytes := leader.load.admit(cmds, c.now)
+		require.Equal(t, test.want, bytes, "late: %v", test.late)
+	}
 }

@@ -20,7 +20,10 @@ const (
 	msec = 1_000_000 // ns
 	// leastLoad bytes are always allowed, and as many again for each further ms that the fastest entry
 	// takes: half a ms of work for three replicas, beside one of disks and distances.
-	leastLoad  = 4 << 10
+	leastLoad = 4 << 10
+	// lateLoad bytes are allowed while commits wait for a processor: they are applied within one time
+	// slice of Go's scheduler, so a smaller entry would take as long.
+	lateLoad   = 64 << 10
 	slack      = 5_000_000      // ns that the load may add to the way of an entry
 	company    = 50_000_000     // ns for which a prompt command makes the load keep closer
 	newMeasure = 10_000_000_000 // ns after which the way is measured again without a load
@@ -40,6 +43,7 @@ const (
 // nobody there to wait, tasks may have all that the machines can do.
 type load struct {
 	room    int      // bytes that may be on their way
+	late    bool     // commits wait for a processor
 	out     int      // bytes that are
 	way     uint64   // ns that an entry takes when hardly anything else is on its way
 	fastest uint64   // of those that measured it
@@ -62,12 +66,16 @@ type parcel struct {
 // admit returns how many of the first commands may go now: at least one if none is on its way.
 func (l *load) admit(cmds [][]byte, now uint64) (n, bytes int) {
 	l.arrive(now)
-	room := max(l.room, leastLoad)
+	least := leastLoad
+	if l.late {
+		least = lateLoad
+	}
+	room := max(l.room, least)
 	if now >= l.renew {
 		if l.out > 0 {
 			return 0, 0 // what is on its way gets there first, or the way would never be empty
 		}
-		room = leastLoad
+		room = least
 	}
 	for n < len(cmds) && (l.out+bytes+len(cmds[n]) <= room || l.out+n == 0) {
 		bytes += len(cmds[n])
