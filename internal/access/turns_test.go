@@ -36,7 +36,7 @@ func TestAPrefixRoleTakesTurnsAtTheKeysThatItMayWrite(t *testing.T) {
 		})
 
 		// The first runs lose on a key that the role may only read, so their claim is denied.
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		soon, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		runs := 0
 		update := func(tx *kv.Tx) error {
@@ -52,7 +52,7 @@ func TestAPrefixRoleTakesTurnsAtTheKeysThatItMayWrite(t *testing.T) {
 			if i == 2 {
 				before = commits.Load()
 			}
-			_, err := c.Node(app).KV("").Txn(ctx, update)
+			_, err := c.Node(app).KV("").Txn(soon, update)
 			require.NoError(t, err)
 		}
 		require.Less(t, commits.Load()-before, int64(40))
