@@ -127,8 +127,8 @@ func TestALostLeaseNamesTheDelay(t *testing.T) {
 				require.NoError(t, errorOf(q.Submit(t.Context(), "job")))
 				attempt := <-attempts
 
-				c.loads[late].Set(time.Second)
-				time.Sleep(12 * time.Second)
+				c.loads[late].Set(2 * time.Second)
+				time.Sleep(6 * time.Second)
 				c.loads[late].Set(time.Minute)
 				for _, ctx := range []context.Context{hold.Context(), term.Context(), attempt} {
 					<-ctx.Done()

@@ -28,6 +28,7 @@ const (
 
 // quorumReport is the leader's view of the voters, as a node that does not lead has received it.
 type quorumReport struct {
+	asked     time.Time
 	received  time.Time
 	term      uint64
 	leader    string // "" if the sender is in touch with none
@@ -47,7 +48,6 @@ func (r *quorumReport) describes(s *Status) bool {
 // nor the disk. Without it an idle link would outlive its leader until the connection times out.
 // The request and its answer also tell the leader and this node of each other's scheduling delay.
 func (e *Engine) checkHealth(ctx context.Context) {
-	var slow *client.RemoteLink
 	for {
 		_, _, hintChanged := e.hint.Read()
 		if mailbox.Await(ctx, healthEvery, hintChanged, nil) {
@@ -62,38 +62,53 @@ func (e *Engine) checkHealth(ctx context.Context) {
 			e.told.Store(v.Members())
 		}
 		if l := e.driver.RemoteLink(); l != nil {
-			slow = e.checkLink(ctx, l, l == slow)
+			e.checkLink(ctx, l)
 		}
 	}
 }
 
 // checkLink asks the node at the other end of l for a report. If that node is silent, l is examined
-// like a link that owes answers, and ends unless the node responds. checkLink returns a link that it
-// has examined. If that survives, the node is slow, and only a longer wait can bring its reason.
-func (e *Engine) checkLink(ctx context.Context, l *client.RemoteLink, slow bool) (examined *client.RemoteLink) {
+// like a link that owes answers, and ends unless the node responds.
+func (e *Engine) checkLink(ctx context.Context, l *client.RemoteLink) {
 	limit := lag.Of(e).Stretch(max(protocol.RequestTimeout, e.cfg.Pace.ElectionTimeout()))
-	if slow {
-		limit += lag.Allowance(lag.Max, 2)
-	}
-	ask, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	own, _ := e.cfg.Transport.SchedulingDelay()
-	b, err := e.cfg.Transport.Call(ask, l.Name, methodHealth, e.seatRequest(uint64(own)))
-	if err != nil {
-		// Where Status does not rest on the link, it is left to the next call to find a new route.
-		_, answered := errors.AsType[*transport.RemoteError](err)
-		if !answered && ctx.Err() == nil && (l.Relayed || e.quorumStatus().Leader != "") {
-			e.driver.Check(ctx, l)
-			return l
+	answered := make(chan bool, 1)
+	// An answer after the limit still counts, because it says why the node is slow.
+	e.background(func() { answered <- e.askHealth(ctx, l.Name, limit+lag.Allowance(lag.Max, 2)) })
+	overdue := time.NewTimer(limit)
+	defer overdue.Stop()
+	select {
+	case ok := <-answered:
+		if ok {
+			return
 		}
-		return nil
+	case <-overdue.C:
+	case <-ctx.Done():
+	}
+	// Where Status does not rest on the link, it is left to the next call to find a new route.
+	if ctx.Err() == nil && (l.Relayed || e.quorumStatus().Leader != "") {
+		e.driver.Check(ctx, l)
+	}
+}
+
+// askHealth sends this node's scheduling delay, and keeps the report unless a later request has brought one.
+func (e *Engine) askHealth(ctx context.Context, name string, limit time.Duration) (answered bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	asked := time.Now()
+	own, _ := e.cfg.Transport.SchedulingDelay()
+	b, err := e.cfg.Transport.Call(ctx, name, methodHealth, e.seatRequest(uint64(own)))
+	if err != nil {
+		_, refused := errors.AsType[*transport.RemoteError](err)
+		return refused
 	}
 	if r, err := readQuorumReport(b); err == nil {
-		r.received = time.Now()
+		r.asked, r.received = asked, time.Now()
 		e.hint.Learn(r.term, r.leader)
-		e.reported.Store(r)
+		if last := e.reported.Load(); last == nil || !last.asked.After(asked) {
+			e.reported.CompareAndSwap(last, r)
+		}
 	}
-	return nil
+	return true
 }
 
 // answerHealth is asked of the leader, or of the voter that relays the caller's link.
