@@ -62,8 +62,12 @@ func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (
 		paragraphs = append(paragraphs, t)
 	}
 	if d.Healthy {
+		verdict := "No problems found"
+		if slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == doctor.CheckDelay }) {
+			verdict = "No errors or warnings" // but calls are slow
+		}
 		t := newTable()
-		t.add(cell{fmt.Sprintf("No problems found in %s: %s leads %s, of %s.",
+		t.add(cell{fmt.Sprintf("%s in %s: %s leads %s, of %s.", verdict,
 			display.Quote(status.Cluster), status.Leader, counted(len(status.Voters), "voter"), counted(status.MembersAlive, "live member")), green})
 		paragraphs = append(paragraphs, t)
 	}

@@ -81,7 +81,10 @@ func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, "--replace-after=1h")
 	events := c.start(t, "events", "-o=json")
-	eventually(t, "doctor finds nothing", func() bool { return strings.HasPrefix(c.run(t, "doctor").stdout, "No problems found") })
+	eventually(t, "doctor finds nothing", func() bool {
+		out := c.run(t, "doctor").stdout
+		return strings.HasPrefix(out, "No problems found") || strings.Contains(out, "No errors or warnings") // on a loaded machine
+	})
 
 	events.await(t, `"kind":"leader"`)
 	events.await(t, `"node":"n2"`)

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,12 @@ import (
 
 // delayAction is the advice of every finding whose likely cause is scheduling delay.
 const delayAction = "Run fewer goroutines or workers that compute there, or raise the CPU limit. Otherwise use longer leases, or set NonVoter on nodes that compute."
+
+// CheckDelay is the Check of the findings about scheduling delay.
+const CheckDelay = "scheduling_delay"
+
+// slowLeader is the delay at which a leader makes the writes of an idle node take about 200 ms.
+const slowLeader = 50 * time.Millisecond
 
 // delaysOf returns the scheduling delay of each node that has reported one, which may be 0. For a node
 // that is too late to answer this command, it takes what that node has told the leader.
@@ -63,21 +70,27 @@ func (e *examination) withDelays(names []string) string {
 	return someNames(names)
 }
 
-// checkDelays warns of a delay that threatens leases. A shorter one is normal on a host that is fully
-// used, and is worth a note where it slows other nodes too.
+// checkDelays warns of a delay that threatens leases, and of a leader that holds up idle nodes. Any
+// other delay is normal on a host that is fully used, and is worth a note where it slows other nodes too.
 func (e *examination) checkDelays() {
-	harmful := e.Names(func(m Member) bool { return e.Delays[m.Name] >= lag.Harmful })
+	harmful := e.Names(func(m Member) bool {
+		return e.Delays[m.Name] >= lag.Harmful || m.Role == RoleLeader && e.slowsIdleNodes(m.Name)
+	})
 	mild := e.Names(func(m Member) bool {
 		return !slices.Contains(harmful, m.Name) && (e.late(m.Name) || m.Votes() && e.Delays[m.Name] > 0)
 	})
 	const problem = "Goroutines wait for a processor: there is a scheduling delay on %s. %s"
 	if len(harmful) > 0 {
-		e.report(Warning, "scheduling_delay", delayAction, problem, e.withDelays(harmful), e.delayEffect(harmful)+" Leases of 10s are lost from a delay of about 1s.")
+		e.report(Warning, CheckDelay, delayAction, problem, e.withDelays(harmful), e.delayEffect(harmful)+" Leases of 10s are lost from a delay of about 1s.")
 	}
 	if len(mild) > 0 {
-		e.report(Note, "scheduling_delay", "This is normal on a host that is fully used. For faster calls, "+strings.ToLower(delayAction[:1])+delayAction[1:],
+		e.report(Note, CheckDelay, "This is normal on a host that is fully used. For faster calls, "+strings.ToLower(delayAction[:1])+delayAction[1:],
 			problem, e.withDelays(mild), e.delayEffect(mild))
 	}
+}
+
+func (e *examination) slowsIdleNodes(leader string) bool {
+	return e.Delays[leader] >= slowLeader && slices.Contains(slices.Collect(maps.Values(e.Delays)), 0)
 }
 
 func (e *examination) delayEffect(names []string) string {

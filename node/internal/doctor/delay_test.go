@@ -41,3 +41,15 @@ func TestNoFindingBlamesTheDiskOrTheNetworkForALateNode(t *testing.T) {
 		require.NotRegexp(t, blame, found)
 	}
 }
+
+func TestALeaderThatSlowsIdleNodesIsAWarning(t *testing.T) {
+	t.Parallel()
+	for others, want := range map[time.Duration]Severity{0: Warning, 80 * time.Millisecond: Note} {
+		e := healthyExamination()
+		e.Delays = map[string]time.Duration{"a": 80 * time.Millisecond, "b": others, "c": others}
+		found := e.diagnose()
+		require.Len(t, found, 1)
+		require.Equal(t, want, found[0].Severity)
+		require.Contains(t, found[0].Problem, "a is the leader")
+	}
+}
