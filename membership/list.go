@@ -184,6 +184,7 @@ func newList(cfg Config, w wire) *List {
 	l.writer.Go(func() { l.logs.run(l.ctx) })
 	l.port = newPort(w, l.logs)
 	l.port.shuns, l.port.expects, l.port.pace, l.port.skips = l.shuns, l.expects, l.pace, l.skips
+	l.logs.onlySlow = l.onlySlow
 	answered := l.answered
 	l.port.answered.Store(&answered)
 	l.conf = gossipConfig(l.name, tunings[cfg.Pace], l.port, &gossip{l}, l.logs)

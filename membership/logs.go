@@ -25,6 +25,8 @@ type logs struct {
 	to    *slog.Logger
 	lines chan line
 	lost  atomic.Uint64 // lines that met a full queue since the last told
+
+	onlySlow func(gossipName string) bool // see List.onlySlow; set before memberlist starts
 }
 
 // line is one record for the user's logger. One without a text is left out.
@@ -33,12 +35,14 @@ type line struct {
 	text  string
 	attrs []slog.Attr
 	rare  bool // one a minute of its shape is enough
+
+	silentPeer string // whose probes have failed, if the line blames the network for that
 }
 
 // The queue is the bound: a logger that blocks, on a full disk for one, costs lines and
 // never a probe.
 func newLogs(to *slog.Logger) *logs {
-	return &logs{to: to, lines: make(chan line, logQueue)}
+	return &logs{to: to, lines: make(chan line, logQueue), onlySlow: func(string) bool { return false }}
 }
 
 // Write takes one line, "[LEVEL] memberlist: text". It never waits.
@@ -78,8 +82,12 @@ func (l *logs) run(ctx context.Context) {
 	}
 }
 
-// pass writes a record unless there were too many of its shape in this minute.
+// pass writes a record unless there were too many of its shape in this minute, or it blames the
+// network for a node that is only slow.
 func (l *logs) pass(ctx context.Context, in line, seen map[string]int) {
+	if in.silentPeer != "" && l.onlySlow(in.silentPeer) {
+		return
+	}
 	key := shape(in)
 	if _, known := seen[key]; !known && len(seen) >= logShapes {
 		key = "" // all further shapes share one count
@@ -123,7 +131,9 @@ func parseLine(s string) line {
 		// memberlist's "TCP" is a QUIC stream on the same UDP socket.
 		peer, _, _ := strings.Cut(strings.TrimPrefix(l.text, fallbackOnly), " ")
 		l.text = "probes of " + peer + " fail although a connection to it works: check Advertise on both nodes, and that UDP passes in both directions"
-		l.rare = true
+		l.rare, l.silentPeer = true, peer
+	case strings.Contains(l.text, streamReset):
+		l.level = min(l.level, slog.LevelDebug)
 	case slices.ContainsFunc(steps, func(s string) bool { return strings.HasPrefix(l.text, s) }):
 		l.level = min(l.level, slog.LevelDebug)
 	}
@@ -132,6 +142,9 @@ func parseLine(s string) line {
 
 // fallbackOnly begins the line about a node that answers on a stream but not to packets.
 const fallbackOnly = "Was able to connect to "
+
+// streamReset is in the lines about a stream that one end has given up, mostly because the other was slow.
+const streamReset = "stream was reset"
 
 // steps are lines about the steps by which a node is found dead, which would be said again
 // and again until then. That it is comes in a line of its own.

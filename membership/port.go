@@ -42,6 +42,7 @@ type port struct {
 
 	foreign foreigners
 	load    load
+	acks    recentAcks
 
 	// shuns, expects, pace and skips are the methods of List. They are replaced before memberlist starts.
 	shuns   func(gossipName string, addr netip.AddrPort) bool
@@ -89,6 +90,7 @@ func (p *port) receive() {
 			if !open {
 				return
 			}
+			p.acks.note(in.Data, in.From)
 			// Before the queue, so that a memberlist that is behind costs no answer. It ignores these.
 			if answered := p.answered.Load(); answered != nil {
 				acksIn(in.Data, *answered)
