@@ -157,7 +157,12 @@ func (c *Catalog) Close() error {
 }
 
 // late returns the scheduling delay that the catalogue's timeouts allow for.
-func (c *Catalog) late() lag.Late { return lag.Of(kv.KeeperOf(c.keys)) }
+func (c *Catalog) late() lag.Late {
+	if c.keys == nil || kv.KeeperOf(c.keys) == nil { // the Host is no node
+		return lag.Late{}
+	}
+	return lag.Of(kv.KeeperOf(c.keys))
+}
 
 // spawn runs f in a goroutine that Close waits for, unless the catalogue is closed.
 func (c *Catalog) spawn(f func()) error {
