@@ -84,6 +84,9 @@ type peers struct {
 func (p peers) Self() string             { return p.wire.Self().Name }
 func (p peers) Changed() <-chan struct{} { return p.list.Changed() }
 
+// SchedulingDelay lets the queues see that this node is short of CPU.
+func (p peers) SchedulingDelay() (longest, typical time.Duration) { return p.wire.SchedulingDelay() }
+
 // List includes members that have not announced a cluster. The gate decides about those, and may
 // admit one before its announcement arrives; a queue would take a peer that is missing here for gone.
 func (p peers) List() []workqueue.Peer {

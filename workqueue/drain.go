@@ -90,7 +90,8 @@ func (e *Engine) HandBack(ctx context.Context) error {
 // FinishVolatile is for package node, when nothing runs on a node that leaves. It refuses further
 // volatile tasks, and waits while other nodes work off those that were submitted here, since they
 // exist only on this node. It gives up when ctx ends, 30 s after the drain began if ctx has no
-// deadline, or when no other node has had one of them for a second.
+// deadline, or when no other node has had one of them for a second plus an allowance for
+// scheduling delay.
 func (e *Engine) FinishVolatile(ctx context.Context) {
 	e.env.Sealed.Store(true)
 	began, _ := e.env.DrainingSince()
@@ -103,7 +104,7 @@ func (e *Engine) FinishVolatile(ctx context.Context) {
 			progress, before = time.Now(), waiting
 		}
 		late := ctx.Err() != nil || !limited && time.Since(began) >= executor.UnboundedDrain
-		if waiting+away == 0 || late || time.Since(progress) >= time.Second || !e.hasPeers() {
+		if waiting+away == 0 || late || time.Since(progress) >= e.env.Stretch(time.Second) || !e.hasPeers() {
 			break
 		}
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -297,7 +298,7 @@ func (s *fakeSession) Do(ctx context.Context, op command.Op, body command.Messag
 
 func (s *fakeSession) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
 	w := s.world
-	time.Sleep(w.commit)
+	time.Sleep(w.commit + 4*w.longestDelay(s.node))
 	for {
 		w.mu.Lock()
 		if !w.noQuorum && !s.cut {
@@ -419,6 +420,8 @@ type fakePeer struct {
 	hear     func(from string, rumour []byte)
 	slept    atomic.Int64 // ns in which its machine was suspended
 	rate     atomic.Int64 // per cent that its clock of leases gains
+	load     lagtest.Load
+	nonVoter bool // other nodes do not know its load
 }
 
 // Gossip only notes who tells and hears: see probe.
@@ -531,7 +534,7 @@ func (p *fakePeer) Call(ctx context.Context, to, method string, req []byte) ([]b
 	}
 	got := make(chan answer, 2)
 	carry := func(delay time.Duration) {
-		time.Sleep(delay)
+		time.Sleep(delay + 2*dest.load.SimulatedDelay())
 		served, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
@@ -541,7 +544,7 @@ func (p *fakePeer) Call(ctx context.Context, to, method string, req []byte) ([]b
 		lost, delay = w.meddled(lost || dest.down || p.down, delay, p.name, to, method, true)
 		w.mu.Unlock()
 		if !lost {
-			time.Sleep(delay)
+			time.Sleep(delay + 2*p.load.SimulatedDelay())
 			got <- answer{b, err}
 		}
 	}

@@ -50,7 +50,8 @@
 //
 // A node shares volatile tasks only after it has joined a cluster. It asks to be told of waiting durable
 // tasks for each queue that gives it 100 tasks in 10 s, and for 64 others. For further queues it relies
-// on gossip, and on the busy node handing tasks back after 250 ms.
+// on gossip, and on the busy node handing tasks back after 250 ms. A node whose goroutines wait 200 ms
+// or more for a processor steals no durable tasks.
 //
 // # Schedules
 //

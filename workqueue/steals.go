@@ -19,9 +19,9 @@ type Steals struct {
 }
 
 // Steals asks all living nodes who has taken how many tasks of the queue from them, and
-// returns a row for each, by name. It waits for 2 s at most: the rows of nodes that have not
-// answered then, or when ctx ends, say so. Of a durable queue those are counted that went from
-// one node to another, and not those that the ledger gave: see Stats. Errors: [consensus.ErrClosed].
+// returns a row for each, by name. It waits for 2 s, or longer while nodes are short of CPU; the rows
+// of nodes that have not answered by then, or when ctx ends, have an error. For a durable queue it counts
+// only tasks that went from one node to another; Stats has the rest. Errors: [consensus.ErrClosed].
 func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
 	if q.engine.env.Ctx.Err() != nil {
 		return nil, q.failed("steals of", consensus.ErrClosed)
@@ -42,7 +42,7 @@ func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 		r := &rows[1+i]
 		asked.Go(func() {
 			var a peermsg.StealsResponse
-			err := peermsg.Call(ctx, e.env.Peers, steal.RequestTimeout, r.From, peermsg.MethodSteals, &peermsg.StealsRequest{Queue: queue}, &a)
+			err := peermsg.Call(ctx, e.env.Peers, e.env.Stretch(steal.RequestTimeout), r.From, peermsg.MethodSteals, &peermsg.StealsRequest{Queue: queue}, &a)
 			r.By, r.Err = a.By, err
 		})
 	}

@@ -59,7 +59,7 @@ func (o *overdraft) shouldWarn() bool {
 func (d *driver[T]) commit(ctx context.Context, m move) (move, error) {
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), commitGrace)
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), d.store.stretch(commitGrace))
 		defer cancel()
 	}
 	for m.changed {

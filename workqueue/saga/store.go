@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -75,6 +76,11 @@ func newStore(h Host, name string) (*store, error) {
 	s.keys = h.KV(s.prefix)
 	s.txn = s.keys.Txn
 	return s, nil
+}
+
+// stretch adds an allowance for scheduling delay to the timeout of a call to the cluster.
+func (s *store) stretch(timeout time.Duration) time.Duration {
+	return lag.Of(kv.KeeperOf(s.keys)).Stretch(timeout)
 }
 
 func (s *store) hooks() *hooks.Set { return hooks.Of(kv.KeeperOf(s.keys).Cluster) }

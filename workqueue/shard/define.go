@@ -109,7 +109,7 @@ func (g *Group) storeDefinitions(ctx context.Context, batch []Definition, replac
 func (g *Group) commit(ctx context.Context, fn func(*kv.Tx) error) error {
 	rev, err := g.store.Txn(ctx, fn)
 	if err == nil && g.state.Load().rev != 0 {
-		ctx, cancel := context.WithTimeout(ctx, ownerWait)
+		ctx, cancel := context.WithTimeout(ctx, g.patience())
 		defer cancel()
 		g.catchUp(ctx, rev)
 	}

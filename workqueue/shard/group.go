@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
@@ -113,12 +114,16 @@ type Owner struct {
 	Local bool   // it is this node
 }
 
-// ownerWait is how long a lookup or a request waits for a shard to have an owner.
+// ownerWait is how long a lookup or a request waits for a shard to have an owner, on idle hosts.
 const ownerWait = 5 * time.Second
+
+// patience is ownerWait with an allowance for scheduling delay.
+func (g *Group) patience() time.Duration { return lag.Of(g.keeper).Stretch(ownerWait) }
 
 // Owner returns the node that a shard is assigned to. It answers from a local view, also without a
 // quorum, so it is a hint for routing: during a move it names the next owner, which may not have
-// started yet. It waits up to 5 s for an assignment, and then returns [ErrNoOwner].
+// started yet. It waits up to 5 s for an assignment, or longer while nodes are short of CPU, and then
+// returns [ErrNoOwner].
 // Other errors: [ErrNotFound], [*MismatchError], and [consensus.ErrNoQuorum] if the view never loaded.
 func (g *Group) Owner(ctx context.Context, shard string) (Owner, error) {
 	return g.find(ctx, func(*state) string { return shard })
@@ -134,7 +139,7 @@ func (g *Group) find(ctx context.Context, shard func(*state) string) (Owner, err
 	if o, err := g.ownerIn(s, shard(s)); o.Node != "" || err != nil {
 		return o, g.wrap("look up an owner in", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ownerWait)
+	ctx, cancel := context.WithTimeout(ctx, g.patience())
 	defer cancel()
 	for await(ctx, s.replaced) {
 		s = g.view()

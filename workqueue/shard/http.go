@@ -89,7 +89,7 @@ type destination struct {
 func (h *router) route(r *http.Request, key string) (destination, error) {
 	g, mark := h.group, r.Header.Get(forwardedHeader)
 	routedAt, _ := strconv.ParseUint(mark, 10, 64)
-	for timeout := time.After(ownerWait); ; {
+	for timeout := time.After(g.patience()); ; {
 		s := g.view()
 		shard := g.shardOf(s, key)
 		var started <-chan struct{}

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 const (
@@ -140,7 +141,7 @@ func (w *worker) serve(sess *session.Session) {
 	cancel()
 	duties.Wait()
 	if err := sess.Err(); err == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+		ctx, cancel := context.WithTimeout(context.Background(), lag.Of(w.keeper).Stretch(closeWait))
 		defer cancel()
 		_ = sess.Close(ctx) // it goes on in the background
 	} else if !errors.Is(err, consensus.ErrClosed) {
@@ -171,7 +172,7 @@ func (w *worker) followPlan(sess *session.Session) {
 		case <-exited:
 		case <-sess.Context().Done():
 		case <-stopping:
-			stopping, overdue = nil, time.After(leaveWait)
+			stopping, overdue = nil, time.After(lag.Of(w.keeper).Stretch(leaveWait))
 		case <-overdue:
 			t.end(ErrMoved)
 		}

@@ -20,6 +20,9 @@ func (l Ledger) Query(ctx context.Context, q *command.Query) (command.Result, er
 	return l.Keeper.Query(ctx, q)
 }
 
+// LongestDelay returns the longest recent scheduling delay of this node and the voters.
+func (l Ledger) LongestDelay() (voter string, delay time.Duration) { return l.Keeper.LongestDelay() }
+
 // Unserved is the error of a call that had done nothing when ctx ended.
 func (l Ledger) Unserved(ctx context.Context) error { return l.Keeper.Unserved(ctx) }
 

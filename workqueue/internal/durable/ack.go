@@ -3,13 +3,13 @@ package durable
 import (
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
@@ -39,7 +39,7 @@ const (
 // ends while one is on its way goes with the next.
 func (h *hand) send() {
 	for {
-		runtime.Gosched() // tasks that came together end together: one command for them
+		lag.Yield() // tasks that came together end together: one command for them
 		batch, _ := h.batch()
 		if batch == nil || !h.finish(batch) {
 			return
@@ -112,7 +112,7 @@ func (h *hand) do(op command.Op, body, answer command.Message) error {
 		return err
 	}
 	for {
-		ctx, cancel := context.WithTimeout(h.ctx, answerTime)
+		ctx, cancel := h.durable.engine.RequestContext(h.ctx, answerTime)
 		err := send(ctx)
 		cancel()
 		unknown, ok := errors.AsType[*consensus.UnknownError](err)

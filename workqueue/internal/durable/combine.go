@@ -1,15 +1,14 @@
 package durable
 
 import (
-	"context"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // combiner lets queues share commands. A queue with something to send adds itself, and the next free
@@ -42,7 +41,7 @@ func (c *combiner[T]) add(x T) bool {
 
 func (c *combiner[T]) run() {
 	for {
-		runtime.Gosched() // the goroutines that one commit has woken should share the next
+		lag.Yield() // the goroutines that one commit has woken should share the next
 		all := c.take()
 		if len(all) == 0 {
 			return
@@ -140,7 +139,7 @@ func (e *Engine) combines() bool {
 	}
 	if last := s.asked.Load(); (last == nil || time.Since(*last) >= upgradePoll) && s.asked.CompareAndSwap(last, new(time.Now())) {
 		e.Go(func() {
-			ctx, cancel := context.WithTimeout(e.Ctx, upgradePoll)
+			ctx, cancel := e.RequestContext(e.Ctx, upgradePoll)
 			defer cancel()
 			if e.RequireVersion(ctx, command.OpSubmitBatch.Since()) == nil {
 				s.known.Store(true)

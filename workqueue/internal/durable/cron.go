@@ -305,7 +305,7 @@ func (t *timetable) begin(timeout time.Duration) (context.Context, context.Cance
 		case <-t.ctx.Done():
 		}
 	}
-	return context.WithTimeout(t.ctx, timeout)
+	return t.durable.engine.RequestContext(t.ctx, timeout)
 }
 
 // rest gives the slot back.
@@ -348,7 +348,7 @@ func (t *timetable) look() bool {
 	t.durable.mu.Lock()
 	grace := standIn + time.Duration(len(t.durable.crons))*perTick
 	t.durable.mu.Unlock()
-	if grace = min(grace, time.Second); !t.sleep(grace + rand.N(grace)) {
+	if grace = min(grace, time.Second); !t.sleep(t.durable.engine.Stretch(grace) + rand.N(grace)) {
 		return false
 	}
 	// Without an answer the command will tell.

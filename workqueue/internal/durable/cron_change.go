@@ -162,7 +162,7 @@ func (t *timetable) standBy() error {
 		if waited {
 			break
 		}
-		if !t.sleep(takeOverAfter) {
+		if !t.sleep(t.durable.engine.Stretch(takeOverAfter)) {
 			return nil
 		}
 	}

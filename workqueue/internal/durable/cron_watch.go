@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -70,7 +69,7 @@ func (w *cronWatch) swap(d *Queue, stamp uint64) (old uint64) {
 }
 
 func (e *Engine) compareCrons(queues []*Queue) error {
-	ctx, cancel := context.WithTimeout(e.Ctx, answerTime)
+	ctx, cancel := e.RequestContext(e.Ctx, answerTime)
 	defer cancel()
 	res, err := e.Ledger.Query(ctx, &command.Query{Kind: command.QuerySchedule, Name: queues[0].Name})
 	if err != nil || res.Code != command.OK { // older builds have no stamp

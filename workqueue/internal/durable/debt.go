@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -43,7 +44,7 @@ func (d *Queue) Candidates(peers []*steal.Victim) (some []*steal.Victim, curious
 			return nil, true
 		}
 		d.given.Store(0)
-		ctx, cancel := context.WithTimeout(d.engine.Ctx, steal.RequestTimeout)
+		ctx, cancel := d.engine.RequestContext(d.engine.Ctx, steal.RequestTimeout)
 		defer cancel()
 		if s, err := d.Counts(ctx); err == nil { // else the last ones will do
 			d.colleagues = map[string]bool{}
@@ -115,6 +116,9 @@ func (d *Queue) Demand() int {
 
 func (d *Queue) Steal(o *steal.Victim, want int) {
 	e := d.engine
+	if !d.awaitProcessor() {
+		want = 0
+	}
 	// The engine's start is random: no other start of this node gives a loan the same name.
 	m := peermsg.BorrowRequest{Queue: d.Name, Loan: e.Instance + d.debts.Add(1), Want: want}
 	var a peermsg.BorrowResponse
@@ -123,7 +127,7 @@ func (d *Queue) Steal(o *steal.Victim, want int) {
 	if h := d.holding(); h != nil && want > 0 {
 		m.Session = uint64(h.session)
 		// Without an answer it is as with an empty one. What was lent in vain goes back by itself.
-		if peermsg.Call(e.Ctx, e.Peers, steal.RequestTimeout, o.Name, peermsg.MethodBorrow, &m, &a) != nil || command.Decode(a.Tasks, &tasks) != nil {
+		if peermsg.Call(e.Ctx, e.Peers, e.Stretch(steal.RequestTimeout), o.Name, peermsg.MethodBorrow, &m, &a) != nil || command.Decode(a.Tasks, &tasks) != nil {
 			a, tasks = peermsg.BorrowResponse{}, command.Assignment{}
 		}
 	}
@@ -132,6 +136,18 @@ func (d *Queue) Steal(o *steal.Victim, want int) {
 		d.borrow(o.Name, m.Loan, sent, a.Term, tasks)
 	}
 	o.ReceiveLoan(len(tasks.Tasks), &a, want)
+}
+
+// awaitProcessor waits until this node is prompt enough to renew a loan within its first term. The
+// lender may not know of the delay, and the lapse of a loan cancels its attempts. It returns false if
+// the node leaves first.
+func (d *Queue) awaitProcessor() bool {
+	for e := d.engine; e.TypicalDelay() >= lag.Harmful; {
+		if e.IsDraining() || !e.Sleep(steal.RetryDelay) {
+			return false
+		}
+	}
+	return true
 }
 
 // borrow puts the tasks of a loan on the executor, which was asked for at a time.
@@ -207,7 +223,7 @@ func (t *debt) foreclose() {
 	if open > 0 {
 		t.lose()
 	}
-	t.until.Store(min(t.until.Load(), int64(t.durable.engine.clock()+steal.RequestTimeout)))
+	t.until.Store(min(t.until.Load(), int64(t.durable.engine.clock()+t.durable.engine.Stretch(steal.RequestTimeout))))
 }
 
 // heed stops the tasks that were cancelled, and all if the lender cannot wait for them.

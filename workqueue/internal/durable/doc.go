@@ -13,8 +13,9 @@
 //
 // # Stealing
 //
-// A node claims as many tasks as its workers run in 50 ms. If those wait behind a long task, an idle
-// node asks for them and gets half. Tasks that still wait after 250 ms go back to the table. A task
+// A node claims as many tasks as its workers run in 50 ms, and more under scheduling delay (see
+// [executor.Executor.Backlog]). If those wait behind a long task, an idle node asks for them and gets
+// half. Tasks that still wait after 250 ms go back to the table. A task
 // that asks for labels, or has just lost a worker, is never stolen.
 //
 // Tasks with a mean duration up to 10 ms are lent (rule 5 of docs/protocol.md): the claims stay with

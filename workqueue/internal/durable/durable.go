@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/issued"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -320,7 +320,7 @@ func (d *Queue) send() {
 	for {
 		// The callers that one answer has woken submit again at the same time. Without this the
 		// first of them would fly alone, and the others would wait for its landing: two commits.
-		runtime.Gosched()
+		lag.Yield()
 		f := d.board()
 		if f == nil {
 			return

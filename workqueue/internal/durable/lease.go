@@ -69,7 +69,7 @@ func (l *lease) keep() {
 	e, said := l.engine, time.Time{}
 	for pause := 50 * time.Millisecond; ; {
 		// A bounded try, so that the log says now and then what is in the way.
-		ctx, cancel := context.WithTimeout(e.Ctx, 10*time.Second)
+		ctx, cancel := e.RequestContext(e.Ctx, 10*time.Second)
 		c, err := e.Ledger.Open(headroom.ForWork(ctx), l.ttl)
 		cancel()
 		l.refusal.note(err)

@@ -133,7 +133,7 @@ func (h *hand) license(ctx context.Context) bool {
 	if enough || answered == nil {
 		return enough
 	}
-	ctx, cancel := context.WithTimeout(ctx, steal.RequestTimeout/4) // the rest is for the thief's first renewal
+	ctx, cancel := context.WithTimeout(ctx, h.durable.engine.Stretch(steal.RequestTimeout)/4) // the rest is for the thief's first renewal
 	defer cancel()
 	select {
 	case <-answered:
@@ -219,7 +219,7 @@ func (h *hand) give(key loanKey, m *peermsg.BorrowRequest, came time.Duration) (
 		h.delegate(key, claims)
 	}
 	if l := h.loans[key]; l != nil { // also for a copy of the request, since either answer may be the one that arrives
-		a.Term, a.Tasks = h.grant(l, came, steal.RequestTimeout), l.parcel()
+		a.Term, a.Tasks = h.grant(l, came, d.engine.Stretch(steal.RequestTimeout)), l.parcel()
 	}
 	h.mu.Unlock()
 	for _, j := range rest {

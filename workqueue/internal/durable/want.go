@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -12,7 +11,7 @@ import (
 
 // A node wants what its workers run now, and what they run in the time of a few
 // commits. Tasks longer than that are not taken ahead, so that they go to whoever is
-// free first.
+// free first. Scheduling delay makes commits slower, and so lets it take more ahead.
 
 // desired is how many more claims the node wants now. h.mu is held.
 func (h *hand) desired() (n, target int) {
@@ -87,7 +86,7 @@ func (h *hand) ask() {
 		h.mu.Unlock()
 		var err error
 		if n > 0 {
-			ctx, cancel := context.WithTimeout(h.ctx, answerTime)
+			ctx, cancel := h.durable.engine.RequestContext(h.ctx, answerTime)
 			err = h.durable.declare(ctx, h)
 			cancel()
 		}
@@ -150,7 +149,7 @@ func (h *hand) check() {
 			before[c.job.Claim] = struct{}{}
 		}
 		h.mu.Unlock()
-		ctx, cancel := context.WithTimeout(h.ctx, h.durable.Options.Lease)
+		ctx, cancel := h.durable.engine.RequestContext(h.ctx, h.durable.Options.Lease)
 		res, err := h.durable.engine.Ledger.Query(ctx, &command.Query{
 			Kind: command.QueryClaims, Session: h.session, Name: h.durable.Name,
 		})

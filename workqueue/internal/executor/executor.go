@@ -160,6 +160,8 @@ type Executor struct {
 	ServiceTime atomic.Int64              // mean ns of an attempt; 0 is not measured yet
 	LowWater    atomic.Int64              // with as few ready jobs the source is told
 	workers     atomic.Pointer[[]*worker] // replaced as a whole, under mu
+	steady      steadyMean
+	peerDelay   peerDelay
 
 	mu    sync.Mutex // guards what follows, and who replaces workers
 	idle  []*worker
@@ -234,7 +236,7 @@ func (x *Executor) AddBatch(jobs []Job) {
 const (
 	shedAfter  = 250 * time.Millisecond // in which a job should have been started here
 	targetTime = 50 * time.Millisecond  // of work is worth keeping ahead
-	MaxTarget  = 512                    // claims, however short the tasks are
+	MaxTarget  = 512                    // claims on idle hosts, however short the tasks are
 )
 
 // watch sees to it that shed looks at what waits here.
@@ -256,6 +258,7 @@ func (x *Executor) Close() {
 
 // shed hands back what was taken when tasks were short, and now waits behind long ones.
 func (x *Executor) shed() {
+	x.env.Delay() // Target depends on it
 	ready := int64(x.Ready())
 	// Never more than what others gave us: our own tasks have nowhere else to go, since this
 	// node keeps their records.
@@ -276,7 +279,7 @@ func (x *Executor) Target() int {
 	if len(x.crew()) == 0 {
 		return 0
 	}
-	return max(x.Capacity(), x.Prefetch(targetTime, MaxTarget))
+	return max(x.Capacity()+x.Backlog(), x.Prefetch(targetTime, MaxTarget))
 }
 
 // Capacity is how many jobs can run here at once.
@@ -368,7 +371,12 @@ func (x *Executor) Pull(buf []*Job) int {
 
 // Prefetch is how many jobs the workers finish within d: the measure of prefetching.
 func (x *Executor) Prefetch(d time.Duration, limit int) int {
-	mean := x.ServiceTime.Load()
+	return x.finishedIn(d, limit, x.ServiceTime.Load(), 0)
+}
+
+// finishedIn is Prefetch for a given mean. It distrusts the mean once all workers have been at their
+// jobs for longer than patience.
+func (x *Executor) finishedIn(d time.Duration, limit int, mean int64, patience time.Duration) int {
 	if mean == 0 {
 		return 0
 	}
@@ -379,7 +387,9 @@ func (x *Executor) Prefetch(d time.Duration, limit int) int {
 	// While nobody has finished, the mean is about the past. A crew that is stuck in long tasks
 	// would otherwise go on taking tasks that others could start at once.
 	if int(x.Running.Load()) >= len(crew)-gated { // what runs now may be longer than what has run
-		mean = max(mean, youngest(crew))
+		if age := youngest(crew); age > int64(patience) {
+			mean = max(mean, age)
+		}
 	}
 	return int(min(int64(max(hands, 0))*int64(d)/mean, int64(limit)))
 }

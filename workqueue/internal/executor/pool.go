@@ -193,6 +193,9 @@ func (w *worker) loop() {
 		if w.retired() || ran && w.pool.single {
 			break
 		}
+		if w.stint.made == 0 {
+			w.share()
+		}
 	}
 	w.finished = true
 }
@@ -261,7 +264,7 @@ func (x *Executor) PostponeRunning(ctx context.Context) (running, postponed int)
 		if x.Options.AtMostOnce || x.Options.Concurrency != 0 || x.Options.Lease > longestPostponement {
 			return false
 		}
-		ctx, cancel := context.WithTimeout(ctx, settingsPatience)
+		ctx, cancel := x.env.RequestContext(ctx, settingsPatience)
 		defer cancel()
 		limit, _ := x.concurrencyInForce(ctx) // it falls back to the node's own setting
 		return limit == 0

@@ -44,13 +44,13 @@ func (w *worker) clockOut() {
 	if w.stint.made == 0 {
 		return
 	}
+	w.began.Store(0)
 	// How long a reservation takes is up to its owner, and says nothing of the handlers' pace.
 	if !w.pool.single {
-		w.executor.observe(time.Since(w.stint.began), w.stint.made)
+		w.executor.observe(w.turn.add(time.Since(w.stint.began)), w.stint.made)
 	}
 	w.executor.Metrics.Ended(recorder.Done, w.stint.done)
 	w.stint.made, w.stint.done = 0, 0
-	w.began.Store(0)
 	w.executor.Running.Add(-1)
 }
 
@@ -62,4 +62,9 @@ func (x *Executor) observe(d time.Duration, n int) {
 		mean = old + (mean-old)*int64(min(n, 16))/16
 	}
 	x.ServiceTime.Store(max(mean, 1)) // a lost race loses one measurement
+	if x.headStart() > 0 {
+		x.steady.add(d, n, x.crew())
+	} else {
+		x.steady.forget()
+	}
 }

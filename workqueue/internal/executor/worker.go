@@ -24,6 +24,7 @@ type worker struct {
 	round    uint32        // see rounds
 	finished bool          // its loop returned
 	stint    stint
+	turn     turn
 	current  atomic.Pointer[Job]
 	leash    atomic.Pointer[leash] // of the current job, if it is volatile
 	leashes  []leash               // to be used

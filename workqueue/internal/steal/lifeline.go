@@ -1,7 +1,6 @@
 package steal
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,12 +106,12 @@ func (l *Lifelines) NotifyWaiting(queue, origin string, n int) int {
 // patience is how long a node may take to answer before another one is told. Less than the way there
 // and back would wake every idle node for each task.
 func (l *Lifelines) patience() time.Duration {
-	return max(SlowRequest, 3*time.Duration(l.trip.Load()))
+	return max(l.engine.Stretch(SlowRequest), 3*time.Duration(l.trip.Load()))
 }
 
 // Notify tells a node that an origin has tasks. False: it has no room for any, or did not hear.
 func (l *Lifelines) Notify(peer, queue, origin string) bool {
-	ctx, cancel := context.WithTimeout(l.engine.Ctx, RequestTimeout)
+	ctx, cancel := l.engine.RequestContext(l.engine.Ctx, RequestTimeout)
 	defer cancel()
 	// News, and not tasks: a pushed task would need an owner while it is on its way.
 	began := time.Now()

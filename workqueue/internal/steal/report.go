@@ -53,7 +53,7 @@ func (o *Victim) send() {
 			return
 		}
 		// Sent again until it is acknowledged: the origin counts the first copy and ignores the rest.
-		ctx, cancel := context.WithTimeout(e.Ctx, RequestTimeout)
+		ctx, cancel := e.RequestContext(e.Ctx, RequestTimeout)
 		_, err := e.Peers.Call(ctx, o.Name, peermsg.MethodDone, peermsg.Encode(&m))
 		cancel()
 		if err == nil {

@@ -64,6 +64,7 @@ type Queue interface {
 	ReviewPeers(peers map[string]executor.Peer, now time.Time) time.Duration
 }
 
+// RequestTimeout and SlowRequest are for idle hosts: see [executor.Env.Stretch].
 const (
 	RequestTimeout = 2 * time.Second
 	askAtOnce      = 2
@@ -114,6 +115,7 @@ type Victim struct {
 	line    time.Time  // since when it remembers us; zero: it does not
 	rest    time.Time  // it is not asked before
 	pause   time.Duration
+	fastest time.Duration // round trip; 0 if none is measured
 
 	outbox   executor.FIFO[outgoing]
 	sending  bool
@@ -181,7 +183,7 @@ func (t *Thief) ask(o *Victim, want int) {
 		t.wake()
 	})
 	t.engine.Go(func() {
-		defer time.AfterFunc(SlowRequest, uncount).Stop()
+		defer time.AfterFunc(t.engine.Stretch(SlowRequest), uncount).Stop()
 		t.Queue.Steal(o, want)
 		t.settled(1, false)
 		uncount()

@@ -73,6 +73,16 @@ func (o *Victim) Local() bool { return false }
 // Stolen is true for every job of a victim.
 func (o *Victim) Stolen() bool { return true }
 
+// Lateness returns how much longer a round trip took than the fastest one, which stands for the network.
+func (o *Victim) Lateness(trip time.Duration) time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.fastest == 0 || trip < o.fastest {
+		o.fastest = trip
+	}
+	return trip - o.fastest
+}
+
 // Receive takes the response to a Request, and returns its jobs.
 func (o *Victim) Receive(a *peermsg.StealResponse, err error, want int, now time.Time) (jobs []executor.Job) {
 	o.mu.Lock()
@@ -124,6 +134,6 @@ func (o *Victim) ReceiveLoan(n int, a *peermsg.BorrowResponse, want int) {
 	o.asking, o.unclear = false, false
 	o.heard(n+a.Transferred, a.Left, want, now)
 	if a.Transferred > 0 { // they are a commit away, and until then it looks as if we had room
-		o.rest = now.Add(SlowRequest)
+		o.rest = now.Add(o.thief.engine.Stretch(SlowRequest))
 	}
 }

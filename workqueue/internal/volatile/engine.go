@@ -195,7 +195,7 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *peermsg.WaitRequest
 		}
 		// Longer than the origin holds the call, or its answer would come when nobody waits.
 		var a peermsg.WaitResponse
-		err := peermsg.Call(ctx, e.Peers, holdWait+steal.RequestTimeout, node, peermsg.MethodWait, m, &a)
+		err := peermsg.Call(ctx, e.Peers, holdWait+e.Stretch(steal.RequestTimeout), node, peermsg.MethodWait, m, &a)
 		if err == nil {
 			pause = steal.RetryDelay
 			switch {

@@ -1,7 +1,6 @@
 package volatile
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -383,7 +382,7 @@ func (v *Queue) sendRecalls(l *lane) {
 			return
 		}
 		l.mu.Unlock()
-		ctx, cancel := context.WithTimeout(v.engine.Ctx, steal.RequestTimeout)
+		ctx, cancel := v.engine.RequestContext(v.engine.Ctx, steal.RequestTimeout)
 		_, err := v.engine.Peers.Call(ctx, l.peer, peermsg.MethodCancel, peermsg.Encode(&peermsg.Cancel{Queue: v.Name, Instance: v.engine.Instance, Claims: claims}))
 		cancel()
 		if err != nil {

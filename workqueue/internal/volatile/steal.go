@@ -1,7 +1,6 @@
 package volatile
 
 import (
-	"context"
 	"time"
 
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
@@ -14,9 +13,15 @@ const (
 	batchesAhead = 4
 )
 
+// ahead is how many tasks the node fetches beyond its free workers.
+func (v *Queue) ahead() int {
+	most := batchesAhead * v.Options.Steal.Batch
+	return max(v.Prefetch(lookAhead, most), min(v.Backlog(), most))
+}
+
 // Refill is told that the executor runs low, or that the workers changed.
 func (v *Queue) Refill() {
-	v.LowWater.Store(int64(v.Prefetch(lookAhead, batchesAhead*v.Options.Steal.Batch) / 2))
+	v.LowWater.Store(int64(v.ahead() / 2))
 	v.reclaim()
 	v.surplus()
 	if v.Options.Steal.Off {
@@ -32,7 +37,7 @@ func (v *Queue) Demand() int {
 	if workers == 0 || v.engine.IsDraining() {
 		return 0
 	}
-	ahead := v.Prefetch(lookAhead, batchesAhead*v.Options.Steal.Batch)
+	ahead := v.ahead()
 	ready := v.Ready() + v.Thief.Requested()
 	free := workers + v.Lingering() - int(v.Running.Load()) - ready
 	if free <= 0 && ready > ahead/2 {
@@ -43,11 +48,13 @@ func (v *Queue) Demand() int {
 
 func (v *Queue) Steal(o *steal.Victim, want int) {
 	m := o.Request(want)
-	ctx, cancel := context.WithTimeout(v.engine.Ctx, steal.RequestTimeout)
+	ctx, cancel := v.engine.RequestContext(v.engine.Ctx, steal.RequestTimeout)
+	sent := time.Now()
 	raw, err := v.engine.Peers.Call(ctx, o.Name, peermsg.MethodSteal, peermsg.Encode(&m))
 	cancel()
 	a := peermsg.StealResponses.Get().(*peermsg.StealResponse)
 	if err == nil {
+		v.NoteLateAnswer(o.Lateness(time.Since(sent)))
 		err = peermsg.Decode(raw, a)
 	}
 	jobs := o.Receive(a, err, want, time.Now())

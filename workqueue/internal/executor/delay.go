@@ -1,0 +1,37 @@
+package executor
+
+import (
+	"context"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/lag"
+)
+
+// Delay returns the longest recent scheduling delay of this node and the voters. It takes a lock, so
+// it is for each message and not for each task.
+func (e *Env) Delay() (delay time.Duration) {
+	if known, ok := e.Ledger.(lag.Delays); ok {
+		_, delay = known.LongestDelay()
+	}
+	if e.lastDelay.Load() != int64(delay) { // all workers read it
+		e.lastDelay.Store(int64(delay))
+	}
+	return delay
+}
+
+// TypicalDelay returns how long this node's own goroutines now wait for a processor.
+func (e *Env) TypicalDelay() (delay time.Duration) {
+	if node, ok := e.Peers.(lag.Source); ok {
+		_, delay = node.SchedulingDelay()
+	}
+	return delay
+}
+
+// Stretch returns how long to wait for a peer or the leader that answers within d on idle hosts.
+// It must not be applied to a lease that has been granted, or to a limit that the user has set.
+func (e *Env) Stretch(d time.Duration) time.Duration { return lag.Late{Delay: e.Delay()}.Stretch(d) }
+
+// RequestContext limits a request to the stretched timeout.
+func (e *Env) RequestContext(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, e.Stretch(timeout))
+}
