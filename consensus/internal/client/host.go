@@ -46,7 +46,7 @@ func (d Driver) Backlog() Backlog {
 	return d.client.backlog
 }
 
-// Relinked receives a value after the link has come up or gone down. It is for one receiver.
+// Relinked receives a value after the link has come up, gone down, paused or resumed. It is for one receiver.
 func (d Driver) Relinked() <-chan struct{} { return d.client.relinked }
 
 // WasLinked reports whether a leader has ever taken the client's calls.

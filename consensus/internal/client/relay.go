@@ -118,13 +118,17 @@ func (c *Client) reaches(ctx context.Context, to target) bool {
 
 // pause makes l send no more calls, while answers to the earlier ones can still arrive. If the leader
 // is gone, the callers that wait can then be told that nothing has happened.
-func (l *RemoteLink) pause() { l.paused.Store(new(time.Now())) }
+func (l *RemoteLink) pause() {
+	l.paused.Store(new(time.Now()))
+	l.client.relinked.Notify()
+}
 
 // resume sends the calls that have waited for a paused link.
 func (l *RemoteLink) resume() {
 	if l.paused.Swap(nil) == nil {
 		return
 	}
+	l.client.relinked.Notify()
 	l.out.Ready.Notify()
 	if lane := l.express.Load(); lane != nil {
 		lane.out.Ready.Notify()

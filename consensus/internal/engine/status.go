@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
@@ -131,12 +132,21 @@ func (e *Engine) findLeader(s *Status, member *voter.Voter) (follows bool) {
 		}
 	}
 	// A working replica notices the loss of its leader before a direct link to that leader does.
-	if l := e.driver.RemoteLink(); !follows && l != nil && (l.Relayed || member == nil || member.Silenced()) {
+	if l := e.driver.RemoteLink(); !follows && l != nil && e.answers(l) && (l.Relayed || member == nil || member.Silenced()) {
 		if term, leader := l.Leader(); leader != "" {
 			s.Term, s.Leader = term, leader
 		}
 	}
 	return follows
+}
+
+// answers reports whether l shows a leader: it is not paused, or its node is known to be only late.
+func (e *Engine) answers(l *client.RemoteLink) bool {
+	if e.driver.Linked() {
+		return true
+	}
+	late := lag.Of(e)
+	return late.Noticeable() && late.Voter == l.Name
 }
 
 // reportLeader calls Config.OnLeader until ctx ends.
