@@ -58,7 +58,7 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 	read := tx.reads[key]
 	first := c.conflicts.Count == 1 // there is usually only one other writer, and it is done
 	if read.mark != 0 {
-		queues, attempt := c.kv.keeper.Turns(), c.attempt(tx, key, took)
+		queues, attempt := turn.Of(c.kv.keeper), c.attempt(tx, key, took)
 		if !first || read.mark == command.KeyClaimed || queues.Recent(attempt) {
 			c.waited = true
 			if c.caller.Wait(ctx, queues, attempt) {

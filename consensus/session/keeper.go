@@ -58,7 +58,7 @@ type Keeper struct {
 	checks sync.WaitGroup // health checks, which may not end
 
 	resuming turns
-	turns    *turn.Queues
+	turnOwner
 
 	locks   atomic.Pointer[LockCache] // nil until a lock needs it
 	flushBy atomic.Pointer[time.Time] // see flushLocks
@@ -91,7 +91,7 @@ func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 		asleep: suspend.Meter(), wake: make(chan struct{}, 1), running: map[command.SessionID]*tally{},
 		drain: drain{stopping: make(chan struct{}), closing: make(chan struct{})},
 	}
-	k.turns = turn.NewQueues(claimer{k})
+	k.turnOwner = turn.NewOwner(claimer{k})
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k
 }

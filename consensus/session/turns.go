@@ -7,8 +7,8 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 )
 
-// Turns returns the node's queues for contended keys. It is for package kv.
-func (k *Keeper) Turns() *turn.Queues { return k.turns }
+// turnOwner is embedded in Keeper under this name, so that the field is not exported.
+type turnOwner = turn.Owner
 
 // claimer sends claims for turns in the keeper's default session.
 type claimer struct{ *Keeper }

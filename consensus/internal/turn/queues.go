@@ -48,8 +48,16 @@ type queue struct {
 	claim   command.Turn // what the cluster may have queued; without keys if nothing
 }
 
-// NewQueues returns the queues of a node.
-func NewQueues(c Cluster) *Queues { return &Queues{cluster: c, byKey: map[string]*queue{}} }
+// Owner holds the queues of a node. A public type can embed it without exporting anything.
+type Owner struct{ queues *Queues }
+
+// NewOwner returns the owner of empty queues.
+func NewOwner(c Cluster) Owner { return Owner{&Queues{cluster: c, byKey: map[string]*queue{}}} }
+
+func (o Owner) turnQueues() *Queues { return o.queues }
+
+// Of returns the queues of a value that embeds an Owner.
+func Of(owner interface{ turnQueues() *Queues }) *Queues { return owner.turnQueues() }
 
 func (qs *Queues) has(key string) bool {
 	qs.mu.Lock()
