@@ -38,6 +38,8 @@ const (
 
 // Transport is the one socket of a node and all that runs on it.
 type Transport struct {
+	meterOwner
+
 	cfg      Config
 	log      *slog.Logger
 	id       *identity.Identity
@@ -48,7 +50,6 @@ type Transport struct {
 	gossip   gossip
 	tcp      tunnels
 	seen     counters
-	delay    *lag.Meter
 	calls    chan struct{} // a slot for each call in flight
 
 	ctx    context.Context // ends when Close begins
@@ -132,21 +133,21 @@ func build(cfg Config) (*Transport, error) {
 		cfg.Logger = slog.Default()
 	}
 	t := &Transport{
-		cfg:      cfg,
-		log:      cfg.Logger.With("node", cfg.Name),
-		handlers: map[Class]handler{},
-		methods:  map[string]method{},
-		peers:    map[string]*peer{},
-		links:    map[*link]struct{}{},
-		fresh:    map[*quic.Conn]struct{}{},
-		joins:    map[netip.AddrPort]*attempt{},
-		open:     map[Class]int{},
-		news:     map[string]struct{}{},
-		newsy:    make(chan struct{}, 1),
-		warned:   map[string]bool{},
-		versions: allVersions,
-		delay:    lag.NewMeter(),
-		calls:    make(chan struct{}, maxCalls),
+		cfg:        cfg,
+		log:        cfg.Logger.With("node", cfg.Name),
+		handlers:   map[Class]handler{},
+		methods:    map[string]method{},
+		peers:      map[string]*peer{},
+		links:      map[*link]struct{}{},
+		fresh:      map[*quic.Conn]struct{}{},
+		joins:      map[netip.AddrPort]*attempt{},
+		open:       map[Class]int{},
+		news:       map[string]struct{}{},
+		newsy:      make(chan struct{}, 1),
+		warned:     map[string]bool{},
+		versions:   allVersions,
+		meterOwner: lag.NewOwner(),
+		calls:      make(chan struct{}, maxCalls),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.tcp.ctx, t.tcp.cancel = context.WithCancel(context.Background())

@@ -56,20 +56,37 @@ type Meter struct {
 	epoch   time.Time
 	due     atomic.Int64 // since epoch: when the next sample would end without any delay; 0 unless Run runs
 	longest atomic.Int64
+	current atomic.Int64
 	typical atomic.Int64
 }
+
+// Owner holds a Meter. A public type can embed it without exporting anything.
+type Owner struct{ meter *Meter }
+
+// NewOwner returns the owner of a new Meter.
+func NewOwner() Owner { return Owner{NewMeter()} }
+
+func (o Owner) ownMeter() *Meter { return o.meter }
+
+// MeterOf returns the Meter of a value that embeds an Owner, which is a node's transport.
+func MeterOf(owner interface{ ownMeter() *Meter }) *Meter { return owner.ownMeter() }
 
 // NewMeter returns a Meter that reports no delay until it runs.
 func NewMeter() *Meter { return &Meter{epoch: time.Now()} }
 
 // Longest returns the longest delay of the last few seconds, or 0 if that is normal. A sample that is
 // overdue counts, so that a load is noticed before its first answer is missed.
-func (m *Meter) Longest() time.Duration {
+func (m *Meter) Longest() time.Duration { return m.withOverdue(m.longest.Load()) }
+
+// Current is like Longest, but forgets a single pause after two prompt samples.
+func (m *Meter) Current() time.Duration { return m.withOverdue(m.current.Load()) }
+
+func (m *Meter) withOverdue(measured int64) time.Duration {
 	due := time.Duration(m.due.Load())
 	if due == 0 {
 		return 0
 	}
-	return significant(max(time.Duration(m.longest.Load()), time.Since(m.epoch)-due))
+	return significant(max(time.Duration(measured), time.Since(m.epoch)-due))
 }
 
 // Typical returns the median of the latest samples, or 0 if that is normal. A single pause does not raise it.
@@ -85,6 +102,7 @@ func significant(delay time.Duration) time.Duration {
 // Run takes samples until ctx ends. simulated is nil outside tests.
 func (m *Meter) Run(ctx context.Context, simulated Simulated) {
 	var past history
+	var last time.Duration // the previous sample
 	queue := newRunQueue()
 	defer queue.report(false)
 	defer m.due.Store(0)
@@ -103,6 +121,8 @@ func (m *Meter) Run(ctx context.Context, simulated Simulated) {
 		now := time.Since(m.epoch)
 		longest, typical := past.add(now, now-due)
 		m.longest.Store(int64(longest))
+		m.current.Store(int64(max(now-due, last, typical)))
+		last = now - due
 		m.typical.Store(int64(typical))
 	}
 }

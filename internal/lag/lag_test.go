@@ -41,6 +41,7 @@ func TestALoadShowsBeforeItsFirstSampleEndsAndIsThenForgotten(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Equal(t, time.Second, m.Longest())
 		require.Equal(t, time.Second, m.Typical())
+		require.Equal(t, time.Second, m.Current())
 
 		load.Store(int64(normal - 1))
 		time.Sleep(time.Second + 3*memory)
@@ -59,6 +60,7 @@ func TestASinglePauseIsNotTypicalAndItsAllowanceIsLimited(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Equal(t, time.Minute, m.Longest())
 		require.Zero(t, m.Typical())
+		require.Zero(t, m.Current())
 		require.Equal(t, 4*Max, Allowance(m.Longest(), 4))
 	})
 }

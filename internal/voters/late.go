@@ -31,7 +31,8 @@ func doubled(pause time.Duration, times int) time.Duration {
 }
 
 // handOverIfLate hands the leadership of a busy process to a voter that waits at most half as long for a
-// processor. The leader's typical delay is compared with the others' longest, so equal loads move nothing.
+// processor. The leader's typical delay is compared with the others' current one, which is no
+// shorter, so equal loads move nothing.
 func (p *Pilot) handOverIfLate(v *View) Step {
 	r := p.set.Restraint
 	prompt := slices.DeleteFunc(v.voters(), func(s Seat) bool {

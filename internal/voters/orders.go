@@ -34,7 +34,8 @@ const ordered = "requested by an operator"
 //
 // The steps are those of [Pilot.Next] under the same rules, and they leave nothing that
 // Next would change back: a vote goes to a standby if there is one, and if
-// possible to one of the same zone. Zones are not evened for a while after it.
+// possible to one of the same zone. Zones are not evened for a while after it. The one exception is
+// a voter that is made to lead while it is short of CPU, which hands over like any late leader.
 func (p *Pilot) Obey(v *View, o Order, name string) Step {
 	p.look(v)
 	if v.Busy {

@@ -108,7 +108,7 @@ type Seat struct {
 	Heard  bool // it answers, but what it has of the log is not known: the state may be on its way
 
 	ReportsDelay bool          // it has recently reported its scheduling delay; older builds never do
-	Delay        time.Duration // with ReportsDelay: its longest recent one
+	Delay        time.Duration // with ReportsDelay
 }
 
 // Node is a node as gossip shows it, the leader's own included.

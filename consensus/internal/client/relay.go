@@ -26,7 +26,7 @@ func (c *Client) awaitOverdue(ctx context.Context) bool {
 	if mailbox.Sleep(ctx, 2*c.cfg.Pace.ElectionTimeout()) != nil {
 		return false
 	}
-	delay, _ := c.cfg.Transport.SchedulingDelay()
+	delay := lag.MeterOf(c.cfg.Transport).Current()
 	return mailbox.Sleep(ctx, lag.Allowance(delay, answerWaits)) == nil
 }
 

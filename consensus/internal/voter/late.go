@@ -12,10 +12,14 @@ const (
 	diskWaits = 6 // a write: every system call in it can cost the persister its processor
 )
 
-// delay returns the longest recent scheduling delay of this process.
-func (v *Voter) delay() time.Duration {
-	longest, _ := v.cfg.Transport.SchedulingDelay()
-	return longest
+// delay returns the scheduling delay of this process. A pause that is over does not count, or it would
+// postpone an election in the seconds after it.
+func (v *Voter) delay() time.Duration { return lag.MeterOf(v.cfg.Transport).Current() }
+
+// diskAllowance returns how much longer than DiskStall a write may take. A pause counts, because
+// the write may have begun before it.
+func (v *Voter) diskAllowance() time.Duration {
+	return lag.Allowance(lag.MeterOf(v.cfg.Transport).Longest(), diskWaits)
 }
 
 // allowance returns how much later than usual a peer's answer may come. theirs is the peer's

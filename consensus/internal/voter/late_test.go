@@ -97,6 +97,20 @@ func TestLateVotersReplaceADeadLeader(t *testing.T) {
 	})
 }
 
+func TestAPauseThatIsOverDoesNotPostponeAFailover(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := loaded(t, 3)
+		paused := c.Follower()
+		paused.Load.Set(1500 * time.Millisecond)
+		time.Sleep(180 * time.Millisecond) // one sample begins
+		paused.Load.Set(0)
+		time.Sleep(1700 * time.Millisecond)
+		c.Leader().Kill()
+		everyNodeWorks(t, c, 1500*time.Millisecond)
+	})
+}
+
 func TestAWriteThatWaitsForAProcessorIsNotAHungDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

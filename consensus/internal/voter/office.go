@@ -6,7 +6,6 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -66,7 +65,7 @@ func (v *Voter) tick(n int) {
 	l.ticks += uint64(n)
 	l.silent += n
 	l.busy = false
-	stuck := v.stall.age() > v.pace.DiskStall+lag.Allowance(v.delay(), diskWaits) || v.poisoned()
+	stuck := v.stall.age() > v.pace.DiskStall+v.diskAllowance() || v.poisoned()
 	switch {
 	case l.sealed:
 	case !stuck:
