@@ -103,7 +103,7 @@ var floors = map[string][]string{
 	"node/internal/policyfile":            {"internal/outcome", "transport", "node/internal/conffile", "node/internal/setting"},
 	"node/internal/servicefile":           {"consensus/kv", "node", "node/service", "node/internal/attach", "node/internal/conffile", "node/internal/setting"},
 	"internal/series":                     {},
-	"node/service":                        {"internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
+	"node/service":                        {"node/internal/attach", "internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
 	"node/internal/attach":                {"node/internal/operator", "internal/series", "internal/outcome", "transport", "membership", "consensus/session", "consensus/observe"},
 	"node/internal/doctor":                {"workqueue/shard", "workqueue/outbox", "internal/outcome", "transport", "membership", "consensus", "consensus/lock", "consensus/once", "consensus/twophase", "workqueue", "workqueue/saga", "node", "node/service", "node/site", "node/internal/attach", "node/internal/inspect", "node/internal/operator"},
 	"node/internal/ledger":                {"consensus/observe", "consensus/session", "workqueue"},

@@ -37,6 +37,7 @@ import (
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/attach"
 )
 
 // Prefix begins the key of every instance. The rest is <service>/<node>/<address>.
@@ -83,6 +84,7 @@ const defaultTTL = 15 * time.Second
 
 // Catalog registers the services of one node and finds those of the cluster. A process needs one.
 type Catalog struct {
+	node lag.Source // nil if the Host is no node
 	host Host
 	cfg  Config
 	keys *kv.KV
@@ -116,6 +118,9 @@ func Open(h Host, cfg Config) *Catalog {
 		c.cancel(invalid("Config.TTL is %v: use 0 for the default, or a positive duration", cfg.TTL))
 	default:
 		c.keys = h.KV(Prefix)
+		if inside := attach.Of; inside != nil && inside(h) != nil {
+			c.node = inside(h).Transport
+		}
 		c.gossip.relayed, _ = h.(relayedGossip)
 		for m := range h.Members() {
 			if c.gossip.set(m); m.Name == h.Name() {

@@ -128,8 +128,8 @@ type prober struct {
 	Check
 	running chan string // receives the result of a probe that has not been collected
 
-	defaultTimeout bool            // the program has not set Timeout
-	late           func() lag.Late // nil: no scheduling delay is known
+	defaultTimeout bool       // the program has not set Timeout
+	node           lag.Source // nil: no scheduling delay is known
 }
 
 // probe returns why the check fails, or "".
@@ -140,17 +140,18 @@ func (p *prober) probe(life context.Context) string {
 	}
 	began := time.Now()
 	reason := p.probeWithin(life, limit)
-	if late := p.delay(); reason != "" && time.Since(began) >= limit && late.Noticeable() && late.Voter == "" {
+	if late := p.delay(); reason != "" && time.Since(began) >= limit && late.Noticeable() {
 		return shortReason(late.String() + ": " + reason)
 	}
 	return reason
 }
 
-func (p *prober) delay() lag.Late {
-	if p.late == nil {
-		return lag.Late{}
+// delay returns this node's own scheduling delay, since a probe waits for no voter.
+func (p *prober) delay() (late lag.Late) {
+	if p.node != nil {
+		late.Delay, _ = p.node.SchedulingDelay()
 	}
-	return p.late()
+	return late
 }
 
 func (p *prober) probeWithin(life context.Context, limit time.Duration) string {

@@ -68,7 +68,7 @@ func (c *Catalog) register(ctx context.Context, in Instance, checks []Check, rep
 	r := &Registration{catalog: c, replaces: replaces, key: rec.key(), record: rec, verdicts: make([]string, len(probers))}
 	var first sync.WaitGroup
 	for i, p := range probers {
-		p.late = c.late
+		p.node = c.node
 		first.Go(func() { r.verdicts[i] = p.probe(ctx) })
 	}
 	if first.Wait(); ctx.Err() != nil {

@@ -140,10 +140,10 @@ func (d *Queue) Steal(o *steal.Victim, want int) {
 
 // awaitProcessor waits until this node is prompt enough to renew a loan within its first term. The
 // lender may not know of the delay, and the lapse of a loan cancels its attempts. It returns false if
-// the node leaves first.
+// the node leaves first, or has no free worker any more.
 func (d *Queue) awaitProcessor() bool {
 	for e := d.engine; e.TypicalDelay() >= lag.Harmful; {
-		if e.IsDraining() || !e.Sleep(steal.RetryDelay) {
+		if !e.Sleep(steal.RetryDelay) || e.IsDraining() || d.Ready()+int(d.Running.Load()) >= d.Capacity() {
 			return false
 		}
 	}

@@ -20,14 +20,18 @@ const (
 	steadyWindow = time.Second
 )
 
-// headStart is how much longer than on idle hosts it takes to get more jobs.
+// headStart is how much longer than on idle hosts it takes to get more jobs. The delay of voters does
+// not count, because a late minority slows neither commits nor steals.
 func (x *Executor) headStart() time.Duration {
-	delay := time.Duration(max(x.env.lastDelay.Load(), x.peerDelay.longest.Load()))
+	if x.Options.AtMostOnce { // a crash would lose the jobs that wait, too
+		return 0
+	}
+	delay := time.Duration(max(x.env.ownDelay.Load(), x.peerDelay.longest.Load()))
 	return min(lag.Allowance(delay, refillWaits), maxHeadStart)
 }
 
-// peerDelay is the scheduling delay that recent answers of peers suggest. It covers what no node
-// reports: the first moments of a load, and peers without a vote or of an older release.
+// peerDelay is the scheduling delay that recent answers of peers suggest. It covers the first
+// moments of a load, and a late peer from which this node steals.
 type peerDelay struct {
 	longest atomic.Int64 // ns
 

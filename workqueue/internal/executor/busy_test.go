@@ -50,23 +50,31 @@ func TestWorkersYieldBetweenShortTasks(t *testing.T) {
 	})
 }
 
-// lateLedger reports a scheduling delay.
+// latePeers reports the scheduling delay of the node itself.
+type latePeers struct {
+	Peers
+	delay time.Duration
+}
+
+func (p *latePeers) SchedulingDelay() (longest, typical time.Duration) { return p.delay, p.delay }
+
+// lateLedger reports the scheduling delay of a voter.
 type lateLedger struct {
 	Ledger
 	delay time.Duration
 }
 
-func (l *lateLedger) LongestDelay() (string, time.Duration) { return "", l.delay }
+func (l *lateLedger) LongestDelay() (string, time.Duration) { return "voter", l.delay }
 
 func TestTheBacklogFollowsTheDelayAndNotTheLastFewTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, hire := alone(t, &nobody{})
 		defer hire(1, func(context.Context, *Job) {})()
 		synctest.Wait()
-		ledger := &lateLedger{}
-		x.env.Ledger = ledger
+		node := &latePeers{}
+		x.env.Peers, x.env.Ledger = node, &lateLedger{delay: time.Second}
 		backlog := func(delay time.Duration) int {
-			ledger.delay = delay
+			node.delay = delay
 			x.env.Delay()
 			return x.Backlog()
 		}
@@ -82,6 +90,10 @@ func TestTheBacklogFollowsTheDelayAndNotTheLastFewTasks(t *testing.T) {
 		require.Equal(t, confidence, x.Backlog())
 		observe(50, 10*time.Millisecond)
 		require.Equal(t, 24, backlog(20*time.Millisecond))
+		require.Zero(t, backlog(0), "only a voter is late")
+		x.Options.AtMostOnce = true
+		require.Zero(t, backlog(20*time.Millisecond))
+		x.Options.AtMostOnce = false
 		require.Equal(t, 75, backlog(time.Minute), "750 ms of work at most")
 		observe(100, 10*time.Millisecond)
 		observe(32, time.Millisecond)

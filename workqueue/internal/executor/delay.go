@@ -7,14 +7,16 @@ import (
 	"github.com/clatter-go/clatter/internal/lag"
 )
 
-// Delay returns the longest recent scheduling delay of this node and the voters. It takes a lock, so
-// it is for each message and not for each task.
+// Delay returns the longest recent scheduling delay of this node and the voters, and refreshes
+// ownDelay. It takes a lock, so it is for each message and not for each task.
 func (e *Env) Delay() (delay time.Duration) {
+	if node, ok := e.Peers.(lag.Source); ok {
+		if own, _ := node.SchedulingDelay(); e.ownDelay.Load() != int64(own) { // all workers read it
+			e.ownDelay.Store(int64(own))
+		}
+	}
 	if known, ok := e.Ledger.(lag.Delays); ok {
 		_, delay = known.LongestDelay()
-	}
-	if e.lastDelay.Load() != int64(delay) { // all workers read it
-		e.lastDelay.Store(int64(delay))
 	}
 	return delay
 }

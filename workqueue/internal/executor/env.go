@@ -38,7 +38,7 @@ type Env struct {
 	Sealed      atomic.Bool    // Drain was called: nothing is opened, extended or submitted to a volatile queue
 	unbounded   atomic.Bool    // the node leaves without a deadline
 
-	lastDelay atomic.Int64 // the latest result of Delay
+	ownDelay atomic.Int64 // this node's longest recent scheduling delay, as of the last call of Delay
 
 	mu      sync.Mutex // guards what follows
 	closed  bool
