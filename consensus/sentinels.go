@@ -5,8 +5,9 @@ import "github.com/clatter-go/clatter/internal/outcome"
 var (
 	// ErrNoQuorum reports that nothing happened: no attempt of the call can have reached the log.
 	ErrNoQuorum = outcome.ErrNoQuorum
-	// ErrContended reports that a call's context ended while it was retrying after conflicts with other
-	// writers. Nothing happened, and no quorum was missing. The text counts the conflicts and names the key.
+	// ErrContended reports that a call's context ended after most of its time had gone on conflicts with
+	// other writers. Nothing happened, so the error also matches ErrNoQuorum; test for ErrContended first.
+	// The text counts the conflicts and names the key.
 	ErrContended = outcome.ErrContended
 	// ErrUnknown reports that the command may have happened. The error is an *UnknownError.
 	ErrUnknown = outcome.ErrUnknown

@@ -161,8 +161,7 @@ func (b *Barrier) agree(ctx context.Context) error {
 		return err
 	})
 	// There is no place yet, and a Retry that brings the state through would pass for having entered.
-	// Enter also promises ErrNoQuorum whenever the caller was not counted.
-	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil || errors.Is(err, consensus.ErrContended) {
+	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
 		return b.keeper.Unserved(ctx)
 	}
 	return err

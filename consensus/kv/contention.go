@@ -53,7 +53,7 @@ func (c *contention) claimed(tx *Tx) string {
 // retry records a conflict on key and waits until the transaction should run again. It fails if ctx
 // ends first.
 func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
-	c.conflicts.Add("key", key)
+	c.conflicts.Add("key", key, c.began)
 	took := time.Since(c.began)
 	read := tx.reads[key]
 	first := c.conflicts.Count == 1 // there is usually only one other writer, and it is done
@@ -61,7 +61,10 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 		queues, attempt := turn.Of(c.kv.keeper), c.attempt(tx, key, took)
 		if !first || read.mark == command.KeyClaimed || queues.Recent(attempt) {
 			c.waited = true
-			if c.caller.Wait(ctx, queues, attempt) {
+			asked := time.Now()
+			granted := c.caller.Wait(ctx, queues, attempt)
+			c.conflicts.Waited(asked, c.caller.Heard())
+			if granted {
 				return nil
 			}
 		}
@@ -69,7 +72,9 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 	// Without turns the pauses double. If a thousand callers ran again at once after each commit, they
 	// would need half a million runs.
 	if !first {
+		paused := time.Now()
 		turn.Sleep(ctx, rand.N(1+min(took<<min(c.conflicts.Count-1, 10), time.Second)))
+		c.conflicts.Waited(paused, time.Now())
 	}
 	if ctx.Err() != nil {
 		return c.explain(ctx, fmt.Errorf("transaction: %w", c.kv.keeper.Unserved(ctx)))
@@ -90,7 +95,7 @@ func (c *contention) attempt(tx *Tx, key string, took time.Duration) turn.Attemp
 		return !read || old == key
 	})
 	c.changed = append(c.changed, key)
-	a := turn.Attempt{Changed: c.changed, Took: took}
+	a := turn.Attempt{Key: key, Changed: c.changed, Took: took}
 	for i := range tx.writes {
 		if _, read := tx.reads[tx.writes[i].op.Key]; read {
 			a.Written = append(a.Written, tx.writes[i].op.Key)

@@ -398,15 +398,51 @@ func TestAnErrorAfterConflictsNamesThem(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				k := atVersion(t, v).KV("app/")
 				cause := errors.New("the user has gone")
-				ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, cause)
+				ctx, cancel := context.WithTimeoutCause(t.Context(), 5500*ms, cause)
 				defer cancel()
-				_, err := kv.MapOf[int](k).Update(ctx, "hot", overtaken(t, k, 3, func() { <-ctx.Done() }))
+				lose := overtaken(t, k, 3, func() { <-ctx.Done() })
+				_, err := kv.MapOf[int](k).Update(ctx, "hot", func(v *int) error { time.Sleep(time.Second); return lose(v) })
 				require.ErrorContains(t, err, `3 conflicts, the last on key "app/hot"`)
-				for _, is := range []error{consensus.ErrContended, context.DeadlineExceeded, cause} {
+				require.NotContains(t, err.Error(), "quorum")
+				for _, is := range []error{consensus.ErrContended, consensus.ErrNoQuorum, context.DeadlineExceeded, cause} {
 					require.ErrorIs(t, err, is)
 				}
-				for _, not := range []error{consensus.ErrNoQuorum, consensus.ErrUnknown, kv.ErrConflict} {
+				for _, not := range []error{consensus.ErrUnknown, kv.ErrConflict} {
 					require.NotErrorIs(t, err, not)
+				}
+			})
+		})
+	}
+}
+
+func TestACallThatWaitsForTurnsIsContendedUnlessItsNodeIsIsolated(t *testing.T) {
+	for _, isolated := range []bool{false, true} {
+		t.Run(fmt.Sprint("isolated ", isolated), func(t *testing.T) {
+			inContendedCluster(t, func(t *testing.T, c *nodetest.Cluster, leader int) {
+				holding, release := make(chan struct{}), make(chan struct{})
+				var work sync.WaitGroup
+				defer work.Wait()
+				defer close(release)
+				holder := c.Node((leader + 1) % 3).KV("")
+				work.Go(func() { // its third run is in a turn
+					_, _ = kv.MapOf[int](holder).Update(t.Context(), "hot", overtaken(t, holder, 2, sync.OnceFunc(func() { close(holding); <-release })))
+				})
+				<-holding
+				ctx, cancel := context.WithTimeout(t.Context(), 200*ms)
+				defer cancel()
+				errs := make(chan error, 2) // one caller polls the cluster, and the other waits behind it
+				for range cap(errs) {
+					work.Go(func() { errs <- increment(ctx, leader, c.Node(leader).KV("")) })
+				}
+				if time.Sleep(20 * ms); isolated {
+					c.Isolate(leader)
+					defer c.Heal()
+				}
+				for range cap(errs) {
+					err := <-errs
+					require.ErrorIs(t, err, consensus.ErrNoQuorum)
+					require.ErrorContains(t, err, `1 conflict on key "hot"`)
+					require.Equal(t, !isolated, errors.Is(err, consensus.ErrContended), "%v", err)
 				}
 			})
 		})

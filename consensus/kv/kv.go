@@ -37,8 +37,8 @@
 // # Failure
 //
 // Calls wait for a quorum until their ctx ends ([consensus.ErrNoQuorum]: nothing has
-// happened). A transaction whose ctx ends while it retries after conflicts is
-// [consensus.ErrContended] instead. A write whose outcome is unknown when its ctx ends returns a
+// happened). If a transaction has spent most of that time on conflicts, its error is also
+// [consensus.ErrContended]. A write whose outcome is unknown when its ctx ends returns a
 // [*consensus.UnknownError]. Arguments that can never work are [consensus.ErrInvalid] before
 // anything is sent.
 package kv

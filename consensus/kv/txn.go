@@ -42,7 +42,8 @@ type TxnOption interface{ txn(*request) }
 //
 // From cluster version 4 on, nodes whose transactions keep conflicting take turns, so that each gets
 // an equal share of the commits. If ctx ends after conflicts, the error counts them and names the key.
-// It is [consensus.ErrContended] if nothing happened and no quorum was missing.
+// If nothing happened it is [consensus.ErrNoQuorum], as after any deadline, and also
+// [consensus.ErrContended] if most of the time went on conflicts and on waiting for turns.
 //
 // Tasks can be submitted with it, all or none: see workqueue.InTx.
 //

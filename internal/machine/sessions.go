@@ -255,6 +255,7 @@ func (t *sessions) end(a *apply, s *session, crashed bool) {
 	s.changing()
 	s.Ended = true
 	t.stopHandover(s)
+	a.m.turns.End(s.ID, a.Clock)
 	a.Emit(command.Event{Kind: command.EventClosed, Session: s.ID})
 	if !t.endsWhole(a, s) {
 		t.leaveRemains(a, s, crashed)

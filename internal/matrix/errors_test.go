@@ -46,5 +46,5 @@ func except(err error, expected ...error) error {
 
 // noEffect reports whether err says that the call changed nothing.
 func noEffect(err error) bool {
-	return !errors.Is(err, consensus.ErrUnknown) && (isAny(err, refusals) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, consensus.ErrContended))
+	return !errors.Is(err, consensus.ErrUnknown) && (isAny(err, refusals) || errors.Is(err, consensus.ErrNoQuorum))
 }

@@ -4,49 +4,65 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
 )
 
-// ErrContended reports that a call's context ended while it was retrying after conflicts with other
-// writers. Nothing happened, and no quorum was missing.
+// ErrContended reports that a call's context ended after most of its time had gone on conflicts with
+// other writers. Nothing happened, so such an error also matches [ErrNoQuorum].
 var ErrContended = errors.New("contended by other writers")
 
-// Conflicts counts how often a call that reads, compares and writes had to start again.
+// Conflicts counts how often a call that reads, compares and writes had to start again, and the time
+// that this took.
 type Conflicts struct {
 	Count int
 	Kind  string // what Name is, such as "key"
 	Name  string // of the last conflict
+
+	began time.Time // of the first attempt
+	spent time.Duration
 }
 
-// Add records a conflict.
-func (c *Conflicts) Add(kind, name string) { *c = Conflicts{c.Count + 1, kind, name} }
+// Add records the conflict that has just ended an attempt, which started at began.
+func (c *Conflicts) Add(kind, name string, began time.Time) {
+	if c.Count == 0 {
+		c.began = began
+	}
+	c.Count, c.Kind, c.Name = c.Count+1, kind, name
+	c.spent += time.Since(began)
+}
 
-// Explain adds the conflicts to the error of a call that ended because ctx did. If nothing happened
-// and no quorum was missing, the result is [ErrContended] instead of [ErrNoQuorum]. Any other error is
-// returned as it is. what names the call.
-func (c Conflicts) Explain(ctx context.Context, what string, err error) error {
+// Waited records a wait for other writers. It ignores one that ends before it begins.
+func (c *Conflicts) Waited(from, until time.Time) { c.spent += max(until.Sub(from), 0) }
+
+// Explain adds the conflicts to the error of a call that ended because ctx did, and returns any other
+// error as it is. The result matches all that err does. It also matches [ErrContended] if nothing
+// happened, no quorum is known to be missing, and conflicts took most of the time: a node needs a while
+// to notice that it is cut off. what names the call.
+func (c *Conflicts) Explain(ctx context.Context, what string, err error) error {
 	if c.Count == 0 || ctx.Err() == nil || !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) {
 		return err
 	}
-	if ended, ok := errors.AsType[*endedError](err); ok && ended.why == nil && !errors.Is(err, ErrUnknown) {
-		return &contendedError{what, c, err, ended.cause}
+	ended, ok := errors.AsType[*endedError](err)
+	if ok && ended.why == nil && !errors.Is(err, ErrUnknown) && 2*c.spent > time.Since(c.began) {
+		return &contendedError{what, c.String(), err, ended.cause}
 	}
-	return fmt.Errorf("after %v: %w", c, err)
+	return fmt.Errorf("after %s: %w", c.String(), err)
 }
 
 // String returns a phrase such as `3 conflicts, the last on key "a"`.
-func (c Conflicts) String() string {
+func (c *Conflicts) String() string {
 	if c.Count == 1 {
 		return fmt.Sprintf("1 conflict on %s %s", c.Kind, display.Quote(c.Name))
 	}
 	return fmt.Sprintf("%d conflicts, the last on %s %s", c.Count, c.Kind, display.Quote(c.Name))
 }
 
-// contendedError matches all that err does, except ErrNoQuorum. That is why it has no Unwrap.
+// contendedError matches ErrContended and all that err does.
 type contendedError struct {
 	what      string
-	conflicts Conflicts
+	conflicts string
 	err       error
 	cause     error // of the end of the context
 }
@@ -56,8 +72,6 @@ func (e *contendedError) Error() string {
 		e.what, ErrContended, e.conflicts, e.cause)
 }
 
-func (e *contendedError) Is(target error) bool {
-	return target == ErrContended || target != ErrNoQuorum && errors.Is(e.err, target)
-}
+func (e *contendedError) Is(target error) bool { return target == ErrContended }
 
-func (e *contendedError) As(target any) bool { return errors.As(e.err, target) }
+func (e *contendedError) Unwrap() error { return e.err }

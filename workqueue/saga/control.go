@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -18,10 +19,11 @@ import (
 func repeatOnConflict(ctx context.Context, id string, attempt func() error) error {
 	var conflicts calls.Conflicts
 	for {
+		began := time.Now()
 		if err := attempt(); !errors.Is(err, kv.ErrConflict) {
 			return conflicts.Explain(ctx, "change its record", err)
 		}
-		conflicts.Add("run", id)
+		conflicts.Add("run", id, began)
 	}
 }
 

@@ -15,10 +15,14 @@ const (
 	// resendAfter is how long a queue may stand still before a waiter sends its claim again. The
 	// cluster's clock advances only with commands, so this is what ends the turn of a dead node.
 	resendAfter = lengthStep / 2
+	// giveUpAfter is how long a queue may stand still before a waiter tries without a turn. It is
+	// longer than any turn.
+	giveUpAfter = MaxAttempt + 2*lengthStep
 )
 
 // await queues a claim unless the cluster has it already, and polls until its turn has come. The
 // cluster cannot push that news, because events are replicated state and turns are not.
+// It returns false if ctx ends, a request fails or the queue stands still for giveUpAfter.
 func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, writes bool) bool {
 	send := qs.complete(q, &claim, writes)
 	var ahead uint64
@@ -40,16 +44,17 @@ func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, write
 		if err != nil || res.Code != command.OK || command.Decode(res.Body, &place) != nil {
 			return false
 		}
-		if rivals = rivals || place.Rivals; place.Ahead == 0 {
-			qs.mu.Lock()
-			q.rivals = rivals
-			qs.mu.Unlock()
+		rivals = rivals || place.Rivals
+		qs.mu.Lock()
+		q.rivals, q.heard = rivals, time.Now()
+		qs.mu.Unlock()
+		if place.Ahead == 0 {
 			return true
 		}
 		if place.Ahead != ahead {
 			ahead, moved = place.Ahead, time.Now()
 		}
-		if !Sleep(ctx, min((minPause+time.Since(moved)/8)*time.Duration(ahead), maxPause)) {
+		if time.Since(moved) > giveUpAfter || !Sleep(ctx, min((minPause+time.Since(moved)/8)*time.Duration(ahead), maxPause)) {
 			return false
 		}
 		send = min(time.Since(moved), time.Since(sent)) > resendAfter

@@ -22,6 +22,7 @@ const (
 
 // Attempt describes the attempt of a transaction that met a conflict.
 type Attempt struct {
+	Key     string   // on which it met the conflict
 	Written []string // the keys that it read and writes, sorted
 	Changed []string // other keys that it read and that have caused conflicts
 	Took    time.Duration
@@ -37,7 +38,9 @@ type Caller struct {
 // Recent reports whether this node has just taken turns for such an attempt.
 func (qs *Queues) Recent(a Attempt) bool {
 	keys := qs.keys(a)
-	return len(keys) > 0 && qs.has(keys[0])
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	return qs.longest(keys) != nil
 }
 
 // keys returns the sorted keys to claim. A claim delays writers, so it needs permission to write.
@@ -61,7 +64,7 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) bool {
 		return false
 	}
 	if c.queue == nil {
-		c.queues, c.queue = qs, qs.join(keys[0])
+		c.queues, c.queue = qs, qs.join(keys, a.Key)
 	}
 	q, crowded := c.queue, false
 	select {
@@ -82,6 +85,17 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) bool {
 	}
 	c.turn = time.AfterFunc(length, func() { <-q.slot })
 	return true
+}
+
+// Heard returns when the cluster last reported the place of the caller's claim, or the zero time. A wait
+// beyond that moment may be due to a lost connection rather than to other writers.
+func (c *Caller) Heard() time.Time {
+	if c.queue == nil {
+		return time.Time{}
+	}
+	c.queues.mu.Lock()
+	defer c.queues.mu.Unlock()
+	return c.queue.heard
 }
 
 // Done ends the call. committed says that its last attempt was committed, and took how long that was.

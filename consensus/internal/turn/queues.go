@@ -1,14 +1,15 @@
 // Package turn lets a node's transactions take turns with those of other nodes at contended keys.
 //
-// The cluster queues one claim for each node and key (see [command.Turn]), and the node's callers
-// queue for that claim. Every node therefore gets the same share, however many callers it has and
-// however far it is from the leader. Turns only advise: whatever goes wrong here, a transaction
-// still commits only if what it read is unchanged.
+// A node's callers queue for one claim for each contended key (see [command.Turn]), and the cluster
+// serves the nodes' claims in rotation. Every node therefore gets the same share, however many callers
+// it has and however far it is from the leader. Turns only advise: whatever goes wrong here, a
+// transaction still commits only if what it read is unchanged.
 package turn
 
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,6 +43,7 @@ type queue struct {
 	slot chan struct{} // full while a caller waits for the node's turn or uses it
 
 	callers int
+	heard   time.Time    // when the cluster last reported the claim's place
 	idle    *time.Timer  // removes the queue; set while it has no callers
 	reused  bool         // it has had more than one caller
 	rivals  bool         // the last wait met other claims
@@ -59,19 +61,28 @@ func (o Owner) turnQueues() *Queues { return o.queues }
 // Of returns the queues of a value that embeds an Owner.
 func Of(owner interface{ turnQueues() *Queues }) *Queues { return owner.turnQueues() }
 
-func (qs *Queues) has(key string) bool {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	return qs.byKey[key] != nil
+// longest returns the queue with the most callers among those for keys, or nil. qs.mu is held.
+func (qs *Queues) longest(keys []string) (found *queue) {
+	for _, key := range keys {
+		if q := qs.byKey[key]; q != nil && (found == nil || q.callers > found.callers) {
+			found = q
+		}
+	}
+	return found
 }
 
-func (qs *Queues) join(key string) *queue {
+// join adds a caller to the longest queue for any of keys, or to a new one for the contended key.
+func (qs *Queues) join(keys []string, contended string) *queue {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	q, exists := qs.byKey[key]
+	q := qs.longest(keys)
+	exists := q != nil
 	if !exists {
-		q = &queue{key: key, id: rand.Uint64(), slot: make(chan struct{}, 1)}
-		qs.byKey[key] = q
+		if !slices.Contains(keys, contended) { // the node may not claim it
+			contended = keys[0]
+		}
+		q = &queue{key: contended, id: rand.Uint64(), slot: make(chan struct{}, 1)}
+		qs.byKey[contended] = q
 	}
 	if q.idle != nil {
 		q.idle.Stop()

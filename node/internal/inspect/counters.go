@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/internal/command"
@@ -38,14 +39,14 @@ func (in *Inspector) Counters(ctx context.Context, prefix, after string, most in
 func SetCounter(ctx context.Context, c *counter.Counter, name string, value int64) (old int64, err error) {
 	var conflicts outcome.Conflicts
 	for {
-		swapped := false
+		began, swapped := time.Now(), false
 		if old, err = c.Get(ctx); err == nil {
 			swapped, err = c.CompareAndSwap(ctx, old, value)
 		}
 		if swapped || err != nil {
 			return old, conflicts.Explain(ctx, "set a counter", err)
 		}
-		conflicts.Add("counter", name)
+		conflicts.Add("counter", name, began)
 	}
 }
 

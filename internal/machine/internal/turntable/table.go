@@ -19,6 +19,7 @@ const maxKeys = 4096
 // Table has the queued claims. The zero value is empty.
 //
 // All queues share one order, so the oldest claim is first for all its keys and no cycle can form.
+// Sessions alternate, so a session with many claims gets no more turns at a key than one with a single claim.
 type Table struct {
 	claims []*claim
 	queues map[string][]*claim // by key, each sorted by claim.order
@@ -68,12 +69,44 @@ func (t *Table) Use(session command.SessionID, checks []command.Check, now uint6
 		}
 		c := queue[0]
 		t.remove(c)
+		t.moveBack(session, c.Keys)
 		if c.Again {
 			c.order, c.running = 0, false
 			t.insert(c)
 		}
 		return
 	}
+}
+
+// moveBack moves a session's claims for any of keys behind all others, and keeps their order.
+func (t *Table) moveBack(session command.SessionID, keys []string) {
+	var own []*claim
+	for _, key := range keys {
+		for _, c := range t.queues[key] {
+			if c.session == session {
+				own = append(own, c)
+			}
+		}
+	}
+	slices.SortFunc(own, byOrder)
+	var changed []string
+	for _, c := range slices.Compact(own) {
+		t.last++
+		c.order, c.running = t.last, false
+		changed = append(changed, c.Keys...)
+	}
+	slices.Sort(changed)
+	for _, key := range slices.Compact(changed) {
+		slices.SortFunc(t.queues[key], byOrder)
+	}
+}
+
+func byOrder(a, b *claim) int { return cmp.Compare(a.order, b.order) }
+
+// End drops the claims of a session that has ended at cluster time now.
+func (t *Table) End(session command.SessionID, now uint64) {
+	t.drop(func(c *claim) bool { return c.session == session })
+	t.advance(now)
 }
 
 func checksAll(checks []command.Check, keys []string) bool {
@@ -112,16 +145,22 @@ func (t *Table) place(c *claim) (p command.TurnPlace) {
 }
 
 func position(queue []*claim, c *claim) int {
-	i, _ := slices.BinarySearchFunc(queue, c.order, func(o *claim, order uint64) int { return cmp.Compare(o.order, order) })
+	i, _ := slices.BinarySearchFunc(queue, c, byOrder)
 	return i
 }
 
-// advance drops the claims whose turn is over, and begins the turns that are due.
+// advance drops the claims whose turn has run out, and begins the turns that are due. A session that
+// lets a turn run out may be dead, so its waiting claims go too. If it is alive, it sends them again.
 func (t *Table) advance(now uint64) {
-	for i := len(t.claims) - 1; i >= 0; i-- {
-		if c := t.claims[i]; c.running && now-c.began >= c.Length {
-			t.remove(c)
+	over := func(c *claim) bool { return c.running && now-c.began >= c.Length }
+	var stalled []command.SessionID
+	for _, c := range t.claims {
+		if over(c) && !slices.Contains(stalled, c.session) {
+			stalled = append(stalled, c.session)
 		}
+	}
+	if len(stalled) > 0 {
+		t.drop(func(c *claim) bool { return over(c) || !c.running && slices.Contains(stalled, c.session) })
 	}
 	for _, c := range t.claims {
 		if !c.running && !slices.ContainsFunc(c.Keys, func(key string) bool { return t.queues[key][0] != c }) {
@@ -144,6 +183,14 @@ func (t *Table) insert(c *claim) {
 	}
 	t.claims = append(t.claims, c)
 	t.keys += len(c.Keys)
+}
+
+func (t *Table) drop(match func(*claim) bool) {
+	for i := len(t.claims) - 1; i >= 0; i-- {
+		if c := t.claims[i]; match(c) {
+			t.remove(c)
+		}
+	}
 }
 
 func (t *Table) remove(c *claim) {

@@ -65,6 +65,39 @@ func TestClaimsThatGrowIntoEachOtherKeepOneOrder(t *testing.T) {
 	require.Equal(t, []int{0, 1}, ahead(t, &table, "b", 1, 2))
 }
 
+// crowd queues claims 1 to 3 of session 1 and claim 4 of session 4 for "total".
+func crowd() *Table {
+	table := new(Table)
+	for id := range uint64(3) {
+		table.Claim(1, &command.Turn{ID: id + 1, Keys: []string{fmt.Sprint(id + 1), "total"}, Length: 10, Again: true}, 0)
+	}
+	claimAt(table, 0, 4, true, "total")
+	return table
+}
+
+func TestSessionsAlternateHoweverManyClaimsTheyHave(t *testing.T) {
+	table := crowd()
+	table.Use(1, []command.Check{{Key: "1"}, {Key: "total"}}, 0)
+	require.Equal(t, []int{3, 1, 2, 0}, ahead(t, table, "total", 1, 2, 3, 4))
+	table.Use(4, []command.Check{{Key: "total"}}, 0)
+	table.Use(1, []command.Check{{Key: "2"}, {Key: "total"}}, 0)
+	require.Equal(t, []int{2, 3, 1, 0}, ahead(t, table, "total", 1, 2, 3, 4))
+}
+
+func TestASessionThatLetsATurnRunOutLosesItsWaitingClaims(t *testing.T) {
+	table := crowd()
+	table.Claim(1, &command.Turn{ID: 5, Keys: []string{"other"}, Length: 10}, 5)
+	table.Use(9, nil, 10)
+	require.Equal(t, []int{absent, absent, absent, 0}, ahead(t, table, "total", 1, 2, 3, 4))
+	require.Equal(t, []int{0}, ahead(t, table, "other", 5), "a turn that has begun goes on")
+}
+
+func TestTheClaimsOfASessionEndWithIt(t *testing.T) {
+	table := crowd()
+	table.End(1, 0)
+	require.Equal(t, []int{absent, absent, absent, 0}, ahead(t, table, "total", 1, 2, 3, 4))
+}
+
 func TestAFullTableDropsClaimsUntilOthersEnd(t *testing.T) {
 	var table Table
 	keys := make([]string, command.MaxKeyOps)

@@ -1,0 +1,40 @@
+package turn
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// stuckCluster accepts every claim and always has another ahead of it.
+type stuckCluster struct{}
+
+func (stuckCluster) Claim(context.Context, *command.Turn) error { return nil }
+func (stuckCluster) Go(func(context.Context))                   {}
+
+func (stuckCluster) Query(context.Context, *command.Query) (command.Result, error) {
+	return command.Result{Body: command.Encode(&command.TurnPlace{Ahead: 1})}, nil
+}
+
+func TestACallerStopsWaitingInAQueueThatStandsStill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		var c Caller
+		require.False(t, c.Wait(ctx, Of(NewOwner(stuckCluster{})), Attempt{Written: []string{"k"}}))
+		require.NoError(t, ctx.Err())
+	})
+}
+
+func TestCallersWithAKeyInCommonShareOneQueue(t *testing.T) {
+	qs := Of(NewOwner(stuckCluster{}))
+	first := qs.join([]string{"account/1", "total"}, "total")
+	require.Same(t, first, qs.join([]string{"account/2", "total"}, "account/2"))
+	require.NotSame(t, first, qs.join([]string{"account/1"}, "account/1"))
+	require.Same(t, first, qs.join([]string{"account/1", "total"}, "account/1"), "the longer queue wins")
+}
