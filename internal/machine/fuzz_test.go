@@ -53,7 +53,7 @@ func FuzzApply(f *testing.F) {
 			require.Equal(t, m.Hash(), twin.Hash())
 			var q command.Query
 			if command.Decode(chunk, &q) == nil {
-				require.Equal(t, m.Query(&q), twin.Query(&q))
+				require.Equal(t, withoutTurns(m, &q), withoutTurns(twin, &q))
 			}
 			if step%8 == 7 || k.Remaining() == 0 {
 				twin = New()

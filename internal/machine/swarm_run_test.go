@@ -134,9 +134,9 @@ func (r *swarmRun) checkSnapshot(e *swarmEntry) {
 	}
 }
 
-// swarmAsk leaves out the two answers that are only hints, and may differ between replicas.
+// swarmAsk leaves out the answers that are only hints, and may differ between replicas.
 func swarmAsk(m *Machine, q command.Query) any {
-	a := m.Query(&q)
+	a := withoutTurns(m, &q)
 	switch {
 	case q.Kind == command.QuerySchedule && q.After == "":
 		return nil

@@ -40,3 +40,15 @@ func TestTurnsBeginWithVersion4AndAreNotPartOfTheState(t *testing.T) {
 	require.Equal(t, b.m.Encode(), restored.Encode())
 	require.EqualValues(t, command.KeyUnclaimed, mark(b.m))
 }
+
+// withoutTurns answers a query without what it says about turns, which a snapshot does not keep.
+func withoutTurns(m *Machine, q *command.Query) command.Result {
+	a := m.Query(q)
+	switch {
+	case q.Kind == command.QueryTurn:
+		return command.Result{}
+	case q.Kind == command.QueryKey && a.N == command.KeyClaimed:
+		a.N = command.KeyUnclaimed
+	}
+	return a
+}
