@@ -99,3 +99,14 @@ func (l *locks) inheritDelays(a *apply, old *locks, then uint64) {
 		l.postpone(l.inUse(k.space, k.name), table.Later(a.Clock, x.at-then))
 	}
 }
+
+// LongestLease returns the longest lease, with its margin of 10 %, that an open session has and that
+// is at most limit. It returns 0 if there is none. Its cost grows with the number of sessions only.
+func (m *Machine) LongestLease(limit time.Duration) (longest time.Duration) {
+	for _, s := range m.sessions.deadlines {
+		if lease := time.Duration(min(s.LeaseEnd(0), math.MaxInt64)); !s.Ended && lease <= limit {
+			longest = max(longest, lease)
+		}
+	}
+	return longest
+}

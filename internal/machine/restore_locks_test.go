@@ -134,3 +134,14 @@ func TestOnlyAnUnsafeRevocationEndsARunningLockDelay(t *testing.T) {
 		require.NoError(t, c.m.Check())
 	}
 }
+
+func TestTheLongestLeaseIsThatOfAnOpenSessionWithinTheLimit(t *testing.T) {
+	c := newBulkAt(t, version.Fourth, time.Second)
+	c.openFor("short", 10*time.Second)
+	long := c.openFor("long", time.Minute)
+	require.Equal(t, 66*time.Second, c.m.LongestLease(66*time.Second))
+	require.Equal(t, 11*time.Second, c.m.LongestLease(65*time.Second))
+	require.Zero(t, c.m.LongestLease(10*time.Second))
+	c.do(long, command.OpCloseSession, &command.CloseSession{})
+	require.Equal(t, 11*time.Second, c.m.LongestLease(time.Hour))
+}
