@@ -18,6 +18,8 @@ import (
 // The directory must exist, so that a missing mount is not taken for an empty store. Files get mode 0600.
 type Dir string
 
+var _ ConditionalStore = Dir("")
+
 const (
 	partialPrefix = ".partial-"
 	partialLife   = 24 * time.Hour // after which the writer of a partial file is taken to have crashed
@@ -39,6 +41,41 @@ func (d Dir) path(name string) (string, error) {
 
 // Put writes a temporary file, syncs it and renames it.
 func (d Dir) Put(ctx context.Context, name string, r io.Reader, size int64) error {
+	return d.write(ctx, name, r, size, os.Rename)
+}
+
+// PutIfAbsent writes a temporary file, syncs it and links it to its name. On a file system without hard
+// links, it creates the file exclusively and then fills it.
+func (d Dir) PutIfAbsent(ctx context.Context, name string, r io.Reader, size int64) error {
+	return d.write(ctx, name, r, size, exclusively(os.Link))
+}
+
+// exclusively returns a function that publishes a file under a name that must not exist.
+func exclusively(link func(from, to string) error) func(from, to string) error {
+	return func(from, to string) error {
+		// File systems differ in the error with which they refuse hard links.
+		if err := link(from, to); err == nil || errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		source, err := os.Open(from)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = source.Close() }()
+		f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(f, source)
+		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+			return errors.Join(err, os.Remove(to))
+		}
+		return nil
+	}
+}
+
+// write fills and syncs a temporary file, to which publish then gives the path of name.
+func (d Dir) write(ctx context.Context, name string, r io.Reader, size int64, publish func(from, to string) error) error {
 	path, err := d.path(name)
 	if err != nil {
 		return err
@@ -59,7 +96,7 @@ func (d Dir) Put(ctx context.Context, name string, r io.Reader, size int64) erro
 	if err := errors.Join(err, f.Sync(), f.Close(), ctx.Err()); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
+	if err := publish(f.Name(), path); err != nil {
 		return err
 	}
 	return vfs.OS().SyncDir(folder)

@@ -24,6 +24,20 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
+// ConditionalStore is a [Store] that can create an object only if it does not exist. A new cluster uses
+// that to reserve its generation, so that of two clusters that start together exactly one proceeds.
+// With any other store, both may have to try again.
+type ConditionalStore interface {
+	Store
+
+	// PutIfAbsent is Put for an object that must not exist yet. Of concurrent calls for one name, at
+	// most one succeeds. The error matches [io/fs.ErrExist] if the object exists, and
+	// [errors.ErrUnsupported] if this store cannot make conditional writes after all.
+	//
+	// Readers may see a part of the object until the call has returned, or after a crash.
+	PutIfAbsent(ctx context.Context, name string, r io.Reader, size int64) error
+}
+
 // Object is an entry of [Store.List].
 type Object struct {
 	Name string // including the folder
