@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
@@ -50,6 +51,17 @@ func Backup(state []byte) ([]byte, error) {
 // IntoBackup is [Backup] of a decoded state, except that names stay taken as the destination says. It
 // changes m, which must not be used any more. Replicas of the third release can read the result too.
 func (m *Machine) IntoBackup(to Destination) ([]byte, error) {
+	if err := m.endSessions(to); err != nil {
+		return nil, err
+	}
+	return m.encode(codec.ThirdReleaseWriter), nil
+}
+
+// endSessions turns the state into that of a backup.
+func (m *Machine) endSessions(to Destination) error {
+	if to.Version < version.Fourth { // its Apply looks only at Incarnation
+		m.Exceed(m.lastIncarnation(), 0)
+	}
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
 	m.tasks.DropDeclarations(&a.Step) // the backup keeps the settings in force
 	m.sessions.due(a)
@@ -67,9 +79,9 @@ func (m *Machine) IntoBackup(to Destination) ([]byte, error) {
 	m.limits.IntoBackup(&a.Step)
 	m.history.restart(m.LastRev)
 	if err := m.Check(); err != nil {
-		return nil, fmt.Errorf("machine: backup: %w", err)
+		return fmt.Errorf("machine: backup: %w", err)
 	}
-	return m.encode(codec.ThirdReleaseWriter), nil
+	return nil
 }
 
 // Regroup and RestoreSelf prepare the snapshot with which a cluster continues after it has lost its majority.
@@ -93,23 +105,49 @@ func (m *Machine) Regroup(index, term uint64, clusterVersion uint8, wall int64, 
 	return nil
 }
 
-// RestoreSelf restores the state over itself, because later entries may have been acknowledged and
-// lost. Numbers continue in an incarnation above both its own and after, and all sessions end.
-func (m *Machine) RestoreSelf(after uint64) error {
-	backup, err := Backup(m.Encode())
-	if err != nil {
-		return err
-	}
-	old, err := decoded(backup, &codec.ClockShift{Now: m.clock, KeepReal: m.ClusterVersion >= version.Second})
-	if err != nil {
-		return err
-	}
-	old.Incarnation = max(old.Incarnation, after)
+// RestoreSelf is RestoreOver for a cluster that may have issued any number of the incarnation after.
+func (m *Machine) RestoreSelf(after uint64) error { return m.RestoreOver(after, 0, 0) }
+
+// RestoreOver restores the state over itself, because later entries may have been acknowledged and
+// lost. Numbers continue above its own and those that [Machine.Exceed] describes. All sessions end, each
+// a whole lease after the last renewal that may be lost, which is at least elapsed ago.
+func (m *Machine) RestoreOver(incarnation, base uint64, elapsed time.Duration) error {
 	m.arrival.drop()
+	m.history.restart(m.LastRev)
+	old, err := m.passKeysToCopy(nil)
+	if err != nil {
+		return err
+	}
+	if err := old.endSessions(Destination{Version: version.Fourth}); err != nil {
+		return err
+	}
+	if old, err = old.passKeysToCopy(&codec.ClockShift{Now: m.clock, KeepReal: m.ClusterVersion >= version.Second}); err != nil {
+		return err
+	}
+	old.Exceed(incarnation, base)
+	next := table.NextBase(table.Issued{}, old.issued(), m.wall)
+	if m.ClusterVersion < version.Third { // it has no floor
+		old.Incarnation, next = old.lastIncarnation(), 0
+	}
+	m.sessions.assumeRenewed(m.clock, uint64(max(elapsed, 0)))
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
-	if m.inherit(a, &session{}, old, m.clock).Code != command.OK {
+	if m.inherit(a, &session{}, old, m.clock, next).Code != command.OK {
 		return errors.New("machine: no incarnation is left")
 	}
 	m.tasks.Settle(&a.Step)
 	return m.Check()
+}
+
+// passKeysToCopy returns a decoded copy of m. The keys, which are most of a large state, are moved to it instead.
+func (m *Machine) passKeysToCopy(shift *codec.ClockShift) (*Machine, error) {
+	keys := m.keys
+	m.keys = newKeys()
+	m.wire()
+	other, err := decoded(m.Encode(), shift)
+	if err != nil {
+		return nil, fmt.Errorf("machine: backup: %w", err)
+	}
+	other.keys = keys
+	other.wire()
+	return other, nil
 }

@@ -12,11 +12,15 @@ import (
 
 // A backup has no sessions, so its locks are free. Their holders may still be running, though, and what
 // they have sent to other systems may still be on its way. From cluster version 4 on, a name with a lock
-// delay therefore stays taken, for as long as after the expiry of its holder's session.
+// delay therefore stays taken, for as long as after the expiry of its holder's session. In a cluster
+// that succeeds the backup's, so does any name whose holder's lease may still be running.
 
 // Destination describes the cluster that a backup is made for. The zero value frees all names.
 type Destination struct {
 	Version int // its cluster version
+
+	// Succeeds says that it takes the place of the backup's cluster, whose holders do not know that yet.
+	Succeeds bool
 
 	// Elapsed is how long ago, at least, the cluster of the backup renewed its last session.
 	Elapsed time.Duration
@@ -76,7 +80,7 @@ func (m *Machine) delaysFor(to Destination) (kept []takenName) {
 	}
 	elapsed := uint64(max(to.Elapsed, 0))
 	for n := range m.taken() {
-		if total := table.Later(n.lease, n.delay); total > elapsed && n.delay > 0 {
+		if total := table.Later(n.lease, n.delay); total > elapsed && (n.delay > 0 || to.Succeeds) {
 			kept = append(kept, takenName{lock: n.lock, delay: total - elapsed})
 		}
 	}
@@ -109,4 +113,14 @@ func (m *Machine) LongestLease(limit time.Duration) (longest time.Duration) {
 		}
 	}
 	return longest
+}
+
+// assumeRenewed extends the sessions as if each had been renewed elapsed ns before clock.
+func (t *sessions) assumeRenewed(clock, elapsed uint64) {
+	for _, s := range t.deadlines {
+		if end := s.LeaseEnd(clock); s.Ending == "" && end > elapsed {
+			s.changing()
+			s.Deadline = max(s.Deadline, end-elapsed)
+		}
+	}
 }

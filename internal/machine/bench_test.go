@@ -222,7 +222,7 @@ func BenchmarkBackup(b *testing.B) {
 			t.add(backup)
 			var old *Machine
 			if old, err = t.open(&codec.ClockShift{Now: 1}, l.m.ClusterVersion); err == nil {
-				old.keys.byName.Renumber(l.m.anew)
+				old.keys.byName.Renumber(func(r command.Rev) command.Rev { return inIncarnation(1, r) })
 			}
 		},
 	} {

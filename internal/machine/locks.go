@@ -267,7 +267,7 @@ func (s *session) request(space command.Space, name string, seq uint64) *request
 // still taken: its holder has computed the write from a state that is gone.
 func (l *locks) holds(a *apply, g *command.Guard) bool {
 	s := l.sessions.open(g.Hold.Session)
-	if s == nil || a.ClusterVersion >= version.Fourth && uint64(s.ID) < a.WithIncarnation(0) {
+	if s == nil || a.ClusterVersion >= version.Fourth && uint64(s.ID) <= a.Base() {
 		return false
 	}
 	r := s.request(g.Space, g.Name, g.Hold.Seq)

@@ -26,8 +26,8 @@ const backupTooLarge = "bytes of memory, and the backup needs more"
 //
 // Numbers that were given since the backup was made are not known to it. A fence would take
 // the next holder of a lock for an older one, and a caller's IfRev would match another
-// value than it has read. So tokens, revisions and ids all go on in a new incarnation,
-// above whatever anybody has seen.
+// value than it has read. So tokens, revisions and ids all go on above whatever anybody
+// has seen; see numbers.go in package table.
 
 // arrival is the backup that is on its way in. It goes with the session that brings it,
 // so that what a node left half done does not stay in the state for ever.
@@ -86,7 +86,11 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	if old.MemoryToRestore() > t.limit.Memory && a.m.ClusterVersion >= version.Second {
 		return table.Full(command.BoundMemory, backupTooLarge, t.limit.Memory)
 	}
-	return a.m.inherit(a, s, old, moved.Then)
+	var base uint64
+	if a.m.ClusterVersion >= version.Fourth {
+		base = table.NextBase(a.m.issued(), old.issued(), a.Wall)
+	}
+	return a.m.inherit(a, s, old, moved.Then, base)
 }
 
 func (t *arrival) drop() { *t = arrival{limit: t.limit} }
@@ -118,40 +122,32 @@ func (t *arrival) open(moved *codec.ClockShift, cluster uint8) (*Machine, error)
 	return old, err
 }
 
-const (
-	maxIncarnation = 1<<(63-command.CounterBits) - 1 // by the hour it lasts for 119 years
-	firstHour      = 1_767_225_600                   // 2026-01-01, Unix s
-)
-
-// nextIncarnation is above those of the cluster and of the backup, or 0 if there is none
-// left. It is the hour at least: one backup may be restored in two clusters one after the
-// other, and neither knows what the first has given out. Both would give the same tokens,
-// and a fence that both use could not tell their holders apart.
-func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
-	next := max(m.Incarnation, old.Incarnation) + 1
-	if next > maxIncarnation {
-		return 0
-	}
-	return max(next, IncarnationAt(wall))
-}
-
 // inherit puts the keys, counters, tasks, results of OnceKeys and bounds of a backup in the
 // place of the present ones, and keeps the larger of what both know of names, fences and
 // queues. Seats, clock and index stay as they are. then is the cluster time of the backup.
+// Tokens and IDs continue above base or, if that is 0, in the new incarnation of the revisions.
 //
 // The sessions are marked as ending, but for the one that brings the backup. So what they
 // hold stays taken until their owners have stopped to believe in it, and those
 // begin anew on the state that there is now. Their holds guard no further write; see locks.holds. Watchers find their history gone.
-func (m *Machine) inherit(a *apply, by *session, old *Machine, then uint64) command.Result {
-	next := m.nextIncarnation(old, a.Wall)
-	if next == 0 {
-		return table.Full(command.NoBound, "incarnations", maxIncarnation)
+func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64) command.Result {
+	last := max(m.Incarnation, old.Incarnation)
+	if base != 0 {
+		last = max(m.lastIncarnation(), old.lastIncarnation())
 	}
-	// First of all, because the revisions below are numbered in it.
-	m.Incarnation = next
+	if last >= table.MaxIncarnation || base>>command.CounterBits > table.MaxIncarnation {
+		return table.Full(command.NoBound, "incarnations", table.MaxIncarnation)
+	}
+	// It is the hour at least: two clusters may restore one backup, and neither knows what the other has issued.
+	next := max(last+1, IncarnationAt(a.Wall))
+	var floor uint64
 	if m.ClusterVersion >= version.Third {
-		m.Floor = floorAt(next, a.Wall)
-		m.IDs = max(m.IDs, m.Floor)
+		floor = table.BaseAt(next, a.Wall) & table.CounterMask
+	}
+	if base != 0 {
+		m.Incarnation, m.Floor, m.IDs = base>>command.CounterBits, base&table.CounterMask, base&table.CounterMask
+	} else {
+		m.Incarnation, m.Floor, m.IDs = next, floor, max(m.IDs, floor)
 	}
 	m.inheritRealTime(a, old)
 	if m.ClusterVersion >= version.Fourth {
@@ -168,8 +164,10 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then uint64) comm
 		old.limit.Memory = m.limit.Memory
 	}
 	m.bound(a, &old.limit)
-	m.keys.byName.Renumber(m.anew)
-	m.LastRev = max(m.anew(old.LastRev), m.anew(command.Rev(m.Floor))) + 1
+	// The revisions keep their order, and none is equal to one that somebody has read before.
+	anew := func(r command.Rev) command.Rev { return inIncarnation(next, r) }
+	m.keys.byName.Renumber(anew)
+	m.LastRev = max(anew(old.LastRev), anew(command.Rev(floor))) + 1
 	m.history.restart(m.LastRev)
 	a.Emit(command.Event{Kind: command.EventRestored, Rev: m.LastRev})
 	for _, id := range table.SortedKeys(m.sessions.byID) {
@@ -178,12 +176,6 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then uint64) comm
 		}
 	}
 	return command.Result{Rev: m.LastRev}
-}
-
-// anew moves a revision of a backup into the present incarnation. They keep their order, and
-// none is equal to one that somebody has read before.
-func (m *Machine) anew(r command.Rev) command.Rev {
-	return command.Rev(m.WithIncarnation(uint64(r) & (1<<command.CounterBits - 1)))
 }
 
 // recall takes over the idle names that only the backup knows, with their last tokens (L2).
@@ -255,43 +247,6 @@ func (t *arrival) check(all *sessions) error {
 		return fmt.Errorf("L3: session %x brings %d of %d bytes of a backup and is not open", uint64(t.from), t.have, t.size)
 	}
 	return nil
-}
-
-// IncarnationAt returns the lowest incarnation that a restore begins at a wall time in Unix ns. It
-// returns 0 for a clock that is evidently not set.
-func IncarnationAt(wall int64) uint64 {
-	hour := (wall/second - firstHour) / 3600
-	if hour < 0 || hour > maxIncarnation {
-		return 0
-	}
-	return uint64(hour)
-}
-
-const (
-	// floorHours is how long before its own hour the floor of an incarnation begins to rise. Each
-	// restore takes a new incarnation, so they can run ahead of the clock.
-	floorHours = 63
-
-	// floorStep is the time in ns in which the floor rises by one. At 15 million a second it outruns
-	// any counter, and uses less than half of the incarnation.
-	floorStep = 64
-)
-
-// floorAt returns the counter above which an incarnation begins at a wall time. Two clusters that do
-// not know of each other may take the same incarnation; the later one then issues higher numbers.
-func floorAt(incarnation uint64, wall int64) uint64 {
-	hour := IncarnationAt(wall)
-	if hour == 0 || hour > incarnation || incarnation-hour > floorHours {
-		return 0
-	}
-	from := (firstHour + (int64(incarnation)-floorHours)*3600) * second
-	return uint64(wall-from) / floorStep
-}
-
-func (m *Machine) floorFields(k *codec.Coder) {
-	if k.Uint64(&m.Floor); m.Floor>>(command.CounterBits-1) != 0 {
-		k.Fail("the floor of the incarnation is too high")
-	}
 }
 
 // Empty returns a state without any data, at the given cluster version and wall time.

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -144,4 +145,41 @@ func TestTheLongestLeaseIsThatOfAnOpenSessionWithinTheLimit(t *testing.T) {
 	require.Zero(t, c.m.LongestLease(10*time.Second))
 	c.do(long, command.OpCloseSession, &command.CloseSession{})
 	require.Equal(t, 11*time.Second, c.m.LongestLease(time.Hour))
+}
+
+func TestASuccessorKeepsANameTakenForTheRestOfItsLease(t *testing.T) {
+	from := newBulkAt(t, version.Fourth, time.Hour)
+	from.lockWithDelay(from.openFor("short", 10*time.Second), "short", 0)
+	from.lockWithDelay(from.openFor("long", 10*time.Minute), "long", 0)
+	c := newBulkAt(t, version.Fourth, time.Second)
+	require.Equal(t, command.OK, c.bringBackup(from.backupFor(Destination{Version: version.Fourth, Succeeds: true, Elapsed: time.Minute})).Code)
+	require.Equal(t, map[string]time.Duration{"long": 10 * time.Minute}, c.delaysLeft())
+}
+
+func TestAfterALostMajorityASessionLastsAsIfItsLostRenewalsWereKnown(t *testing.T) {
+	c := newBulkAt(t, version.Third, time.Hour)
+	holder := c.openFor("holder", 10*time.Minute)
+	c.do(holder, command.OpTxn, &command.Txn{Ops: []command.KeyOp{
+		{Kind: command.KeyPut, Key: "ephemeral", Session: holder}, {Kind: command.KeyPut, Key: "lasting"},
+	}})
+	c.pass(3 * time.Minute) // the next renewal is lost
+	require.NoError(t, c.m.RestoreOver(0, 0, time.Minute))
+	require.Equal(t, 10*time.Minute, time.Duration(c.m.sessions.open(holder).Deadline-c.clock))
+	require.Zero(t, c.m.keys.revision("ephemeral"))
+	require.Equal(t, command.IncarnationOf(c.m.Rev()), command.IncarnationOf(c.m.keys.revision("lasting")))
+}
+
+func TestAViewForABackupHasNoHistory(t *testing.T) {
+	c := newBulkAt(t, version.Fourth, time.Second)
+	const size = 100_000
+	c.do(c.other, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, size)}}})
+	whole := c.m.Encode()
+	var state []byte
+	collect := func(piece []byte) error { state = append(state, piece...); return nil }
+	require.NoError(t, c.m.FreezeForBackup().Encode(&sync.Mutex{}, func(int64) error { return nil }, collect))
+	require.Less(t, len(state), len(whole)-size)
+	require.Equal(t, whole, c.m.Encode(), "the replica keeps its history")
+	backup, err := Backup(state)
+	require.NoError(t, err)
+	require.Equal(t, c.backupFor(Destination{}), backup)
 }

@@ -84,7 +84,7 @@ func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 	last := command.Token(0)
 	for hour := range int64(5) {
 		b := newRig(t, 1)
-		b.wall = (firstHour + 3600*(1000+hour)) * second
+		b.wall = (table.FirstHour + 3600*(1000+hour)) * second
 		require.Equal(t, command.OK, b.bring(backup).Code)
 		b.seq++
 		next := b.acquire(0, b.seq, "x").Token
@@ -93,9 +93,9 @@ func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 		last = next
 		require.Equal(t, command.OK, b.bring(backup).Code)
 		require.Equal(t, 1001+uint64(hour), b.m.Incarnation, "twice in an hour")
-		b.m.Incarnation = maxIncarnation
+		b.m.Incarnation = table.MaxIncarnation
 		before := b.m.keys
-		require.Equal(t, table.Full(command.NoBound, "incarnations", maxIncarnation), b.bring(backup))
+		require.Equal(t, table.Full(command.NoBound, "incarnations", table.MaxIncarnation), b.bring(backup))
 		require.Equal(t, before, b.m.keys)
 	}
 }

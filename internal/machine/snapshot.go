@@ -109,5 +109,13 @@ func (m *Machine) Freeze() *codec.View {
 	return v
 }
 
+// FreezeForBackup is [Machine.Freeze] without the history of events, which a restore discards.
+func (m *Machine) FreezeForBackup() *codec.View {
+	kept := m.history
+	defer func() { m.history = kept }()
+	m.history.restart(m.LastRev)
+	return m.Freeze()
+}
+
 // sliceRecords is how many records a view encodes before it releases the lock.
 const sliceRecords = 512

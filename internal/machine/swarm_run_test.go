@@ -50,7 +50,7 @@ type swarmRun struct {
 }
 
 func newSwarmRun() swarmRun {
-	return swarmRun{m: New(), twin: New(), term: 1, clock: second, offset: (firstHour + 3600*5000) * second, done: map[command.Op]int{}}
+	return swarmRun{m: New(), twin: New(), term: 1, clock: second, offset: (table.FirstHour + 3600*5000) * second, done: map[command.Op]int{}}
 }
 
 // swarmFailure is the value of the panic that ends a run. The shrinker replays many runs that fail, so

@@ -18,10 +18,10 @@ type Shared struct {
 	LastRev command.Rev // last revision given
 	IDs     uint64      // ids minted so far, whatever the incarnation
 
-	// Incarnation is on top of every token, id and revision. It is raised when a backup is
-	// restored, because the cluster has forgotten what it gave out since the backup: a lock
-	// whose token was 150 would get 101 again, and the holder of 150, who was cut off all the
-	// while, would pass for the newer one at every fence.
+	// Incarnation is on top of every token and id. A restore raises it or Floor, because the cluster
+	// has forgotten what it gave out since the backup: a lock whose token was 150 would get 101 again,
+	// and the holder of 150, who was cut off all the while, would pass for the newer one at every
+	// fence. The incarnation of LastRev may be higher; see numbers.go.
 	Incarnation uint64
 
 	// Floor is the counter above which the numbers of the incarnation begin. From version 3, a restore

@@ -388,3 +388,6 @@ func (t *Table) Next() (clock uint64, some bool) {
 	}
 	return clock, some
 }
+
+// LastClaim returns the highest token that a claim has had.
+func (t *Table) LastClaim() command.Token { return t.claims }
