@@ -39,6 +39,11 @@ type BackupStatus struct {
 	// until a later one succeeds.
 	Verified    string `json:"verified,omitempty"`
 	Undecodable string `json:"undecodable,omitempty"`
+
+	// StandsIn is true while this node saves the backups because those of the leader are overdue.
+	// OverdueSaves counts the backups that it has saved for that reason.
+	StandsIn     bool   `json:"stands_in,omitempty"`
+	OverdueSaves uint64 `json:"overdue_saves,omitempty"`
 }
 
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
@@ -47,6 +52,7 @@ var backupMetrics = []metric[*BackupStatus]{
 	{"gauge", "clatter_backup_age_seconds", "Age of the newest automatic backup that this voter or standby knows of.", func(s *BackupStatus) float64 { return s.Age.Seconds() }},
 	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
 	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, decode, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
+	{"counter", "clatter_backup_overdue_saves_total", "Backups that this node has saved because those of the leader were overdue.", func(s *BackupStatus) float64 { return float64(s.OverdueSaves) }},
 }
 
 func (s *BackupStatus) metrics(t *exposition) {

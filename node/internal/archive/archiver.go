@@ -52,7 +52,7 @@ const (
 // Archiver runs on every node. Only voters and standbys use the store.
 type Archiver struct {
 	cfg    Config
-	folder folder
+	folder *folder
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
@@ -74,6 +74,9 @@ type state struct {
 	inherited string        // the predecessor's backup, which stands in until this cluster has written one
 	saveTime  time.Duration // of the last backup, on whichever node
 
+	arrivals     arrivals
+	overdueSaves uint64 // backups that this node has saved in the leader's place
+
 	verified    file      // the last backup that this process has decoded
 	verifiedAt  time.Time // when it did
 	undecodable file      // the last one that it failed to decode, unless a later one succeeded
@@ -82,7 +85,7 @@ type state struct {
 // Start starts an Archiver.
 func Start(cfg Config) *Archiver {
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &Archiver{cfg: cfg, cancel: cancel, folder: folder{store: cfg.Store, name: cfg.Cluster, calls: make(chan struct{}, maxCalls)}}
+	a := &Archiver{cfg: cfg, cancel: cancel, folder: newFolder(cfg.Store, cfg.Cluster, cfg.LeaveTimeout)}
 	a.wg.Go(func() { a.run(ctx) })
 	if cfg.Store != nil {
 		cfg.Replica.OnLoss(a.newestRemains)
@@ -117,7 +120,7 @@ const (
 	seeding       // the leader of a new cluster restores
 	saving        // the leader takes backups
 	rescuing      // a replica without a leader saves what the store lacks
-	watching      // any other replica checks that the backups arrive
+	watching      // any other replica checks that the backups arrive, and saves those that are overdue
 )
 
 // rescueAfter outlasts an ordinary election.
@@ -151,6 +154,9 @@ func (a *Archiver) run(ctx context.Context) {
 			if last == idle {
 				a.update(func(s *state) { s.since = time.Now() })
 			}
+			if now == saving { // as the leader it does not follow the backups of others
+				a.update(func(s *state) { s.arrivals = arrivals{} })
+			}
 			last, due, backoff = now, time.Time{}, 0
 		}
 		if wait := time.Until(due); wait > 0 || now == idle {
@@ -167,7 +173,9 @@ func (a *Archiver) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if a.report(now, err); err != nil && !errors.Is(err, errUndecodable) { // an early retry would fail too
+		// An early retry would not decode either, and a full store would have all replicas encode their state all the time.
+		hopeless := errors.Is(err, errUndecodable) || now == watching && errors.As(err, new(writeError))
+		if a.report(now, err); err != nil && !hopeless {
 			backoff = min(max(2*backoff, poll), maxBackoff, a.cfg.Interval)
 			due = time.Now().Add(backoff/2 + rand.N(backoff/2))
 			continue
@@ -176,6 +184,9 @@ func (a *Archiver) run(ctx context.Context) {
 		// for that, the node rests for as long as it has worked.
 		took := time.Since(began)
 		due, backoff = began.Add(max(a.cfg.Interval-took, min(2*took, a.cfg.Interval))), 0
+		if at := a.known().arrivals.overdueAt; now == watching && at.After(began) && at.Before(due) {
+			due = at
+		}
 	}
 }
 
@@ -188,7 +199,7 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 	case err != nil:
 		return err
 	case d == watching:
-		return a.followClaim(ctx, c)
+		return a.watch(ctx, c)
 	case d == rescuing:
 		b, err := a.rescue(ctx)
 		if err != nil {
@@ -196,23 +207,14 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 		}
 		return a.verify(ctx, b)
 	}
-	b, err := a.save(ctx, time.Now())
+	b, err := a.saveOrMakeRoom(ctx, c, time.Now())
 	if err != nil {
-		// A full store needs room first. Its newest backup may be incomplete, so a second one stays.
-		if keep := a.cfg.Keep; ctx.Err() == nil && errors.As(err, new(writeError)) && a.known().undecodable.name == "" {
-			keep.Last = max(keep.Last, 2)
-			a.prune(ctx, c, keep, file{})
-		}
 		return err
 	}
 	if err := a.renewClaim(ctx, false); err != nil {
 		return err
 	}
-	if err := a.verify(ctx, b); err != nil { // the older backups may be the only readable ones
-		return err
-	}
-	a.prune(ctx, c, a.cfg.Keep, a.known().verified) // the later ones may turn out to be undecodable
-	return nil
+	return a.verifyAndPrune(ctx, c, b)
 }
 
 // report records the outcome of an attempt, and logs failures and their end.
@@ -257,6 +259,9 @@ type Status struct {
 
 	Verified    string
 	Undecodable string
+
+	StandsIn     bool
+	OverdueSaves uint64
 }
 
 // Status returns nil on a node that does not use a store.
@@ -267,6 +272,7 @@ func (a *Archiver) Status() *Status {
 	s := a.known()
 	status := &Status{Interval: a.cfg.Interval, Failures: s.failures, Restoring: a.dutyAt(a.cfg.Replica.Position()) == seeding}
 	status.Duration, status.TooSlow = s.saveTime, a.tooSlow(s.saveTime)
+	status.StandsIn, status.OverdueSaves = s.arrivals.standsIn, s.overdueSaves
 	if !s.since.IsZero() {
 		status.Age = time.Since(s.since)
 	}

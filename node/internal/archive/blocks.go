@@ -37,7 +37,6 @@ func (b *blocks) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// reader can seek, which lets a store's client repeat an upload.
 func (b *blocks) reader() *io.SectionReader { return io.NewSectionReader(b, 0, b.size) }
 
 // drain returns a reader that drops each block once it is read, so that a backup and its decoded state

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/node/backup"
@@ -15,7 +16,8 @@ import (
 const (
 	callTimeout = 20 * time.Second // of a call of the store, plus the transfer at slowestRate
 	slowestRate = 128 << 10        // bytes a second
-	maxCalls    = 4                // in flight, including abandoned ones
+	maxCalls    = 8                // in flight, including abandoned ones
+	maxStall    = 4 * time.Second  // without progress, before a call is repeated
 )
 
 // folder is one cluster name's part of a store. It shields the node from a store that hangs or panics.
@@ -23,14 +25,43 @@ type folder struct {
 	store backup.Store
 	name  string
 	calls chan struct{}
+
+	stall                time.Duration
+	lists, reads, writes hedge
 }
 
-// call runs fn with a time limit for size bytes. A system call on a dead network mount cannot be
-// interrupted, so fn is abandoned when ctx ends: after an error, its results must not be read.
+// newFolder returns a folder that repeats stalled calls early enough for a final backup within leaveTimeout.
+func newFolder(store backup.Store, name string, leaveTimeout time.Duration) *folder {
+	return &folder{store: store, name: name, calls: make(chan struct{}, maxCalls), stall: min(max(leaveTimeout/6, poll), maxStall)}
+}
+
+// call runs fn with a time limit for size bytes. After an error, the results of fn must not be read.
 func (f *folder) call(ctx context.Context, what string, size int64, fn func(context.Context) error) error {
+	return withLimit(ctx, what, size, func(ctx context.Context) error { return f.attempt(ctx, fn) })
+}
+
+// hedged is call for an fn that may run several times at once. It repeats one that makes no progress.
+func (f *folder) hedged(ctx context.Context, h *hedge, what string, size int64, fn func(context.Context, *progress) error) error {
+	return withLimit(ctx, what, size, func(ctx context.Context) error {
+		return h.run(ctx, f.stall, func(ctx context.Context, p *progress) error {
+			return f.attempt(ctx, func(ctx context.Context) error { return fn(ctx, p) })
+		})
+	})
+}
+
+func withLimit(ctx context.Context, what string, size int64, fn func(context.Context) error) error {
 	limit := callTimeout + time.Duration(size/slowestRate)*time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
+	if err := fn(ctx); err != nil {
+		return fmt.Errorf("%s in the backup store: %w", what, err)
+	}
+	return nil
+}
+
+// attempt runs fn. A system call on a dead network mount cannot be interrupted, so fn is abandoned
+// when ctx ends.
+func (f *folder) attempt(ctx context.Context, fn func(context.Context) error) error {
 	done := make(chan error, 1)
 	select {
 	case f.calls <- struct{}{}:
@@ -45,32 +76,32 @@ func (f *folder) call(ctx context.Context, what string, size int64, fn func(cont
 		}()
 	case <-ctx.Done():
 	}
-	var err error
 	select {
-	case err = <-done:
+	case err := <-done:
+		return err
 	case <-ctx.Done():
-		err = context.Cause(ctx)
+		return context.Cause(ctx)
 	}
-	if err != nil {
-		return fmt.Errorf("%s in the backup store: %w", what, err)
-	}
-	return nil
 }
 
 func (f *folder) path(name string) string { return f.name + "/" + name }
 
 func (f *folder) list(ctx context.Context) (catalog, error) {
-	var objects []backup.Object
-	err := f.call(ctx, "list "+f.path(""), 0, func(ctx context.Context) (err error) {
-		objects, err = f.store.List(ctx, f.name)
+	lists := make(chan []backup.Object, maxAttempts)
+	err := f.hedged(ctx, &f.lists, "list "+f.path(""), 0, func(ctx context.Context, _ *progress) error {
+		objects, err := f.store.List(ctx, f.name)
+		if err == nil {
+			lists <- objects
+		}
 		return err
 	})
 	if err != nil {
 		return catalog{}, err
 	}
-	return newCatalog(objects), nil
+	return newCatalog(<-lists), nil
 }
 
+// put writes an object in one attempt. A second one could arrive late, and undo a later write of that name.
 func (f *folder) put(ctx context.Context, name string, r io.Reader, size int64) error {
 	return f.call(ctx, "write "+f.path(name), size, func(ctx context.Context) error {
 		return f.store.Put(ctx, f.path(name), r, size)
@@ -79,14 +110,15 @@ func (f *folder) put(ctx context.Context, name string, r io.Reader, size int64) 
 
 // read copies at most limit bytes of an object to w.
 func (f *folder) read(ctx context.Context, name string, limit int64, w io.Writer) error {
-	return f.call(ctx, "read "+f.path(name), limit, func(ctx context.Context) error {
+	d := &download{to: w}
+	defer d.end()
+	return f.hedged(ctx, &f.reads, "read "+f.path(name), limit, func(ctx context.Context, p *progress) error {
 		r, err := f.store.Get(ctx, f.path(name))
 		if err != nil {
 			return err
 		}
 		defer func() { _ = r.Close() }()
-		_, err = io.Copy(w, io.LimitReader(r, limit))
-		return err
+		return d.copy(r, limit, p)
 	})
 }
 
@@ -99,9 +131,14 @@ type writeError struct{ error }
 
 func (e writeError) Unwrap() error { return e.error }
 
-// putAndCompare writes an object and reads it back. It deletes one that differs.
+// putAndCompare writes an object whose content never changes, and reads it back. It deletes one that differs.
 func (f *folder) putAndCompare(ctx context.Context, name string, data *blocks) error {
-	if err := f.put(ctx, name, data.reader(), data.size); err != nil {
+	file := &blocks{parts: slices.Clone(data.parts), size: data.size} // an abandoned attempt may outlast data.drain
+	err := f.hedged(ctx, &f.writes, "write "+f.path(name), file.size, func(ctx context.Context, p *progress) error {
+		// The reader can seek, which lets a store's client repeat a request.
+		return f.store.Put(ctx, f.path(name), io.NewSectionReader(watchedFile{file, p}, 0, file.size), file.size)
+	})
+	if err != nil {
 		return writeError{err}
 	}
 	stored := sha256.New()

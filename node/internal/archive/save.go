@@ -87,6 +87,26 @@ func (a *Archiver) save(ctx context.Context, taken time.Time) (saved, error) {
 	return saved{f, data}, nil
 }
 
+// saveOrMakeRoom is save. If the write fails, it prunes c, because a full store needs room first.
+func (a *Archiver) saveOrMakeRoom(ctx context.Context, c catalog, taken time.Time) (saved, error) {
+	b, err := a.save(ctx, taken)
+	if keep := a.cfg.Keep; ctx.Err() == nil && errors.As(err, new(writeError)) && a.known().undecodable.name == "" {
+		keep.Last = max(keep.Last, 2) // the newest backup may be incomplete
+		a.prune(ctx, c, keep, file{})
+	}
+	return b, err
+}
+
+// verifyAndPrune deletes what b has made unnecessary, unless b cannot be decoded: then the older
+// backups may be the only readable ones.
+func (a *Archiver) verifyAndPrune(ctx context.Context, c catalog, b saved) error {
+	if err := a.verify(ctx, b); err != nil {
+		return err
+	}
+	a.prune(ctx, c, a.cfg.Keep, a.known().verified) // the later ones may turn out to be undecodable
+	return nil
+}
+
 // rescue saves the state of a replica that has no quorum, unless the store has it already. Applied
 // entries are committed, so this is a true state of the cluster even if the others are still running.
 func (a *Archiver) rescue(ctx context.Context) (saved, error) {

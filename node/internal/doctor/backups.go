@@ -54,6 +54,10 @@ func (e *examination) checkBackups() {
 		} else if v.Backups.Err != "" {
 			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.", "%s cannot use the backup store: %s.", v.name, hidden(v.Backups.Err))
 		}
+		if v.Backups.StandsIn {
+			e.report(Warning, "backup_overdue", "Check the leader's log and its access to the store. Until that is fixed, move the leadership to a node that can use the store.",
+				"The leader's backups are overdue, so %s saves them.", v.name)
+		}
 	}
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld
@@ -69,6 +73,6 @@ func (e *examination) checkBackups() {
 	})
 	if len(without) > 0 {
 		e.report(Warning, "backup_settings", "Give every node that can vote the same backup settings.",
-			"%s voting or standing by without a backup store. No backups are taken while such a node leads.", namesAre(without))
+			"%s voting or standing by without a backup store. While such a node leads, backups are late, and the final one is missing.", namesAre(without))
 	}
 }
