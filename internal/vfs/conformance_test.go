@@ -39,11 +39,12 @@ func TestFileSystemsConform(t *testing.T) {
 			dir := t.TempDir()
 			claim(t, confine(t, dir), dir)
 		})
-		t.Run("Mem/"+name, func(t *testing.T) {
-			mem := vfs.NewMem()
-			require.NoError(t, mem.MkdirAll("/tmp/test"))
-			claim(t, mem, "/tmp/test")
-		})
+		for kind, mem := range map[string]*vfs.Mem{"Mem/": vfs.NewMem(), "Volatile/": vfs.NewVolatile()} {
+			t.Run(kind+name, func(t *testing.T) {
+				require.NoError(t, mem.MkdirAll("/tmp/test"))
+				claim(t, mem, "/tmp/test")
+			})
+		}
 	}
 }
 

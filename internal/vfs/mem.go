@@ -59,6 +59,8 @@ type Mem struct {
 	room  int64          // bytes that all files together may have
 	fault func(Op) error // asked before each operation; nil asks nobody
 	lies  bool           // syncs succeed and make nothing durable
+
+	volatile bool // see NewVolatile
 }
 
 // NewMem returns an empty disk without limits and faults.
@@ -179,7 +181,9 @@ func (m *Mem) Create(name string) (File, error) {
 			f.ino.resize(0)
 			return nil
 		}
-		f.ino = newInode()
+		if f.ino = newInode(); m.volatile {
+			f.ino.pages = &pages{}
+		}
 		d.change(link(filepath.Base(name), f.ino))
 		return nil
 	}))
@@ -269,7 +273,7 @@ func (m *Mem) MkdirAll(dir string) error {
 				return syscall.ENOTDIR
 			}
 			if m.dirs[d] == nil {
-				m.dirs[d] = newMemDir()
+				m.dirs[d] = newMemDir(m.volatile)
 			}
 			if d == filepath.Dir(d) {
 				return nil

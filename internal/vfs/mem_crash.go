@@ -21,6 +21,8 @@ type memDir struct {
 	names   map[string]*inode
 	safe    map[string]*inode
 	changes []change
+
+	volatile bool // it has only names
 }
 
 // change alters the names of a directory, as a whole or not at all, also where the change
@@ -46,18 +48,21 @@ func rename(from, to string, ino *inode) change {
 	}
 }
 
-func newMemDir() *memDir {
-	return &memDir{names: map[string]*inode{}, safe: map[string]*inode{}}
+func newMemDir(volatile bool) *memDir {
+	return &memDir{names: map[string]*inode{}, safe: map[string]*inode{}, volatile: volatile}
 }
 
 // change keeps what it does: a loss of power plays any part of the changes again on the safe names.
 func (d *memDir) change(c change) {
-	c(d.names)
-	d.changes = append(d.changes, c)
+	if c(d.names); !d.volatile {
+		d.changes = append(d.changes, c)
+	}
 }
 
 func (d *memDir) sync() {
-	d.safe, d.changes = maps.Clone(d.names), nil
+	if !d.volatile {
+		d.safe, d.changes = maps.Clone(d.names), nil
+	}
 }
 
 // Crash is a loss of power that takes everything that was not synced. Files opened

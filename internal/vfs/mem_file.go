@@ -16,12 +16,18 @@ type inode struct {
 
 	safeSize int64 // what a loss of power leaves, unless a sector beyond it survives
 	safe     []byte
+
+	pages *pages // in a volatile Mem, in the place of bytes and safe
 }
 
 func newInode() *inode { return &inode{dirty: map[int64]bool{}} }
 
 func (i *inode) write(b []byte, at int64) {
 	i.size = max(i.size, at+int64(len(b)))
+	if i.pages != nil {
+		i.pages.write(b, at)
+		return
+	}
 	i.bytes = i.extend(i.bytes, at+int64(len(b)))
 	copy(i.bytes[at:], b)
 	i.touch(at, at+int64(len(b)))
@@ -35,6 +41,9 @@ func (i *inode) touch(from, to int64) {
 }
 
 func (i *inode) resize(size int64) {
+	if i.pages != nil {
+		i.pages.cut(size)
+	}
 	if cut := int64(len(i.bytes)); size < cut {
 		i.touch(size, cut)
 		clear(i.bytes[size:]) // a later extension must find zeros there
@@ -70,7 +79,7 @@ func (i *inode) keep(sector int64) {
 }
 
 // extend grows b with zeros. Into space that is reserved it doubles: append adds a quarter, and would
-// copy the log of a node without a disk four times over.
+// copy a segment of the log four times over.
 func (i *inode) extend(b []byte, size int64) []byte {
 	if have := int64(cap(b)); size > have && i.size > size+size/4 {
 		b = append(make([]byte, 0, min(max(2*have, size), i.size)), b...)
@@ -113,7 +122,10 @@ func (f *memFile) ReadAt(b []byte, at int64) (n int, err error) {
 	}
 	err = f.do(OpRead, func() error {
 		left := b[:min(int64(len(b)), max(f.ino.size-at, 0))]
-		if at < int64(len(f.ino.bytes)) {
+		if f.ino.pages != nil {
+			f.ino.pages.read(left, at)
+			n = len(left)
+		} else if at < int64(len(f.ino.bytes)) {
 			n = copy(left, f.ino.bytes[at:])
 		}
 		clear(left[n:])
