@@ -26,6 +26,9 @@ func Create(opts Options, conf *raftpb.ConfState) (*Log, error) {
 	return CreateAt(opts, conf, firstIndex, firstTerm, nil)
 }
 
+// IsFirst reports whether a snapshot is the one with which [Create] begins a log.
+func IsFirst(meta *raftpb.SnapshotMetadata) bool { return meta.GetIndex() == firstIndex }
+
 // CreateAt is [Create] with a snapshot of the given index, term and body.
 func CreateAt(opts Options, conf *raftpb.ConfState, at, term uint64, body []byte) (*Log, error) {
 	if err := opts.complete(); err != nil {

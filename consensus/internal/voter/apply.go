@@ -31,6 +31,10 @@ func (v *Voter) applier(ctx context.Context) {
 				v.poison(fmt.Errorf("apply: %w", err))
 				return
 			}
+			if replica.Swaps(m) {
+				v.snap.bodyUsed(m.GetSnapshot().GetMetadata().GetIndex())
+				v.dropBody()
+			}
 		}
 		v.snap.consider(v, 0) // it may have been asked for while there was nothing to apply
 	}

@@ -85,6 +85,8 @@ func (c *carrier) run(ctx context.Context) {
 		}
 		if err != nil {
 			c.voter.cfg.Logger.Warn("consensus: a snapshot did not reach a voter that needs it: it is offered again", "peer", c.to.name, "err", err)
+		} else {
+			c.voter.dropBody()
 		}
 		c.voter.order(func() { c.voter.loop.rep.ReportSnapshot(c.to.id, err == nil) })
 	}
@@ -157,23 +159,24 @@ func (v *Voter) inTerm(ctx context.Context, term uint64) bool {
 	return false
 }
 
-// newest opens the newest snapshot in which the peer has its seat, and has one made if
+// newest opens the newest snapshot that has a body and the seat of the peer, and has one made if
 // there is none yet. Raft has no use for a snapshot of a group that its own replica is
 // not in: a newcomer would be sent the same one until the next is due, which on an idle
 // cluster is never.
 func (c *carrier) newest(ctx context.Context) (*raftpb.SnapshotMetadata, *wal.SnapshotReader, error) {
 	v := c.voter
+	v.snap.awaited.Add(1)
+	defer v.snap.awaited.Add(-1)
 	for try := 0; ; try++ {
 		meta, body, err := v.log.OpenSnapshot()
-		if err != nil || isMember(meta.GetConfState(), c.to.id) {
+		if err != nil || isMember(meta.GetConfState(), c.to.id) && !lacksBody(meta, body) {
 			return meta, body, err
 		}
 		_ = body.Close()
 		if try > carryRetries {
-			return nil, nil, fmt.Errorf("consensus: the snapshot at %d is older than the seat of %x, and a newer one is not done", meta.GetIndex(), c.to.id)
+			return nil, nil, fmt.Errorf("consensus: the snapshot at %d lacks its state or the seat of %x, and a newer one is not done", meta.GetIndex(), c.to.id)
 		}
-		v.snap.asked.Store(true)
-		v.applies.Ready.Notify()
+		v.snap.askUnlessRunning(v)
 		if err := mailbox.Sleep(ctx, carryPause<<min(try, 4)); err != nil {
 			return nil, nil, err
 		}

@@ -58,15 +58,15 @@ func (v *Voter) Copy(ctx context.Context, to protocol.CopyTarget) error {
 	return v.CopyApplied(ctx, to)
 }
 
-// freeze returns a view of the machine, and its index and revision. Its error is a *machine.PanicError.
-func (v *Voter) freeze() (_ *codec.View, _ protocol.Copy, err error) {
+// freeze returns the view that take makes of the machine, and its index and revision. Its error is a *machine.PanicError.
+func (v *Voter) freeze(take func(*machine.Machine) *codec.View) (_ *codec.View, _ protocol.Copy, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err := v.machine.Err(); err != nil {
 		return nil, protocol.Copy{}, err
 	}
 	defer machine.Contain("snapshot encoding", &err)
-	return v.machine.Freeze(), protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev()}, nil
+	return take(v.machine), protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev()}, nil
 }
 
 // give sends a copy to a node that asks for one. It sends one at a time, because each keeps the

@@ -7,6 +7,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Position describes the replica without waiting for the state machine.
@@ -22,12 +23,12 @@ func (v *Voter) Position() localstate.Position {
 	return p
 }
 
-// CopyApplied writes the state that is applied here, in pieces. It needs no quorum.
+// CopyApplied writes the state that is applied here, in pieces and without its history of events. It needs no quorum.
 func (v *Voter) CopyApplied(ctx context.Context, to protocol.CopyTarget) error {
 	if v.Unseeded() {
 		return protocol.ErrStopped
 	}
-	view, at, err := v.freeze()
+	view, at, err := v.freeze((*machine.Machine).FreezeForBackup)
 	if err != nil {
 		v.poison(err) // a view that was frozen in part still has its write barriers
 		return err

@@ -46,6 +46,7 @@ func (s *shrinkage) observe(r config.Retention, size int64, entries int) bool {
 func (v *Voter) reclaimer(ctx context.Context) {
 	for mailbox.Sleep(ctx, reclaimEvery) == nil && !v.poisoned() {
 		v.applies.Ready.Notify()
+		v.dropBody()
 		if err := v.trimLog(); err != nil {
 			v.poison(fmt.Errorf("compact the log: %w", err))
 		}

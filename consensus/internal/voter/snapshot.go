@@ -30,7 +30,9 @@ type snapshotter struct {
 	replay time.Duration // spent on them, which a restart would spend again
 	shrink shrinkage
 
-	asked atomic.Bool // one is due now: the last has failed, or lacks a newcomer
+	asked atomic.Bool // one is due now: the last has failed, or lacks a newcomer or its body
+
+	awaited atomic.Int32 // carriers that wait for one with a body
 
 	mu      sync.Mutex    // guards what follows
 	took    time.Duration // to encode the last one
@@ -38,6 +40,7 @@ type snapshotter struct {
 	written int64         // bytes of the log at the last one
 	size    int64         // of the last one, whoever made it, in bytes
 	running bool
+	spare   uint64 // the index of one whose body only peers can need; see dropBody
 }
 
 const (
@@ -65,14 +68,20 @@ func (s *snapshotter) consider(v *Voter, entries int) {
 	s.asked.Store(false)
 	s.shrink = shrinkage{saved: size}
 	s.since, s.replay, s.running, s.at, s.written = 0, 0, true, time.Now(), v.log.Written()
-	view, at, err := v.freeze()
-	if err != nil {
-		v.poison(err)
-		return
+	var view *codec.View
+	index := v.machine.Applied()
+	if v.omitsBody(size) && s.awaited.Load() == 0 {
+		s.took, s.size = 0, size
+	} else {
+		var err error
+		if view, _, err = v.freeze((*machine.Machine).Freeze); err != nil {
+			v.poison(err)
+			return
+		}
 	}
 	conf, still := v.loop.rep.Configuration(), time.Since(s.at) // the applier alone changes it
 	v.spawn(func(ctx context.Context) {
-		err := v.saveSnapshot(ctx, at.Index, conf, view, still)
+		err := v.saveSnapshot(ctx, index, conf, view, still)
 		s.mu.Lock()
 		s.running = false
 		s.mu.Unlock()
@@ -120,19 +129,25 @@ func (s *snapshotter) jumped(v *Voter) {
 
 // saveSnapshot writes a snapshot, and only then lets the log before it go: until it is durable the
 // log is the only way to this state. A snapshot that fails is retried, unless it has poisoned the
-// log. On a full disk the log is first shortened by what the last snapshot covers.
+// log. On a full disk the log is first shortened by what the last snapshot covers. Without a view, the
+// snapshot has no body.
 func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.ConfState, view *codec.View, still time.Duration) error {
 	var size int64
 	began := time.Now()
-	err := v.log.SaveSnapshot(index, conf, func(w io.Writer) error {
+	err := v.saveBody(index, conf, func(w io.Writer) error {
+		if view == nil {
+			return nil
+		}
 		from := time.Now()
 		err := v.encode(ctx, view, func(n int64) (io.Writer, error) { size = n; return w, nil })
 		v.snap.mu.Lock()
 		defer v.snap.mu.Unlock()
-		v.snap.took, v.snap.size = time.Since(from), size
+		v.snap.took, v.snap.size, v.snap.spare = time.Since(from), size, index
 		return err
 	})
-	view.Release(v.mu.RLocker()) // the log may have refused before it was encoded
+	if view != nil {
+		view.Release(v.mu.RLocker()) // the log may have refused before it was encoded
+	}
 	switch bug, panicked := errors.AsType[*machine.PanicError](err); {
 	case panicked: // the log still has everything
 		if v.machineErr() == nil { // otherwise the applier reports the cause
@@ -228,6 +243,8 @@ func (v *Voter) restore() error {
 	v.snap.shrink.saved = v.machine.Size()
 	v.publishState()
 	v.applied.Store(from.meta.GetIndex())
+	v.snap.bodyUsed(from.meta.GetIndex())
+	v.dropBody()
 	return nil
 }
 
@@ -260,6 +277,9 @@ func readSnapshot(log *wal.Log, g *founding.Genesis) (*restored, error) {
 	size, err := r.Bytes()
 	if err != nil {
 		return nil, err
+	}
+	if lacksBody(meta, r) {
+		return nil, fmt.Errorf("restore the snapshot at %d: %w", meta.GetIndex(), errNoBody)
 	}
 	m := machine.New()
 	m.Found(InitialMembers(g))
