@@ -23,6 +23,8 @@ type View struct {
 
 	Cache any // what the sections of the state share while they are frozen
 
+	thirdRelease bool // of the coder that froze it
+
 	SliceRecords int // records after which the lock is released
 
 	// While encoding.
@@ -61,7 +63,7 @@ func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]by
 	defer lock.Unlock()
 	defer v.release()
 	v.lock = lock
-	k := &Coder{Version: v.Version, View: v}
+	k := &Coder{Version: v.Version, View: v, thirdRelease: v.thirdRelease}
 
 	var measured int64
 	v.emit = func(b []byte) error { measured += int64(len(b)); return write(nil) }
@@ -116,7 +118,7 @@ func (v *View) release() {
 // images and what was copied beforehand, and it calls [Coder.Yield] before each record.
 func (k *Coder) Defer(write func(*Coder)) {
 	if v := k.View; v != nil {
-		v.tables = append(v.tables, table{len(k.Buf), v.LengthAt, write})
+		v.tables, v.thirdRelease = append(v.tables, table{len(k.Buf), v.LengthAt, write}), k.thirdRelease
 		return
 	}
 	write(k)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/codec"
@@ -25,13 +26,22 @@ const pieceBytes = 128 << 10
 // answered, all under one session.
 func Pieces(backup []byte) iter.Seq[*command.Restore] {
 	return func(yield func(*command.Restore) bool) {
-		piece := command.Restore{Sum: mixBytes(0, backup), Size: uint64(len(backup))}
-		for data := range slices.Chunk(backup, pieceBytes) {
-			piece.Data = data
-			if !yield(&piece) {
-				return
+		pieces(mixBytes(0, backup), uint64(len(backup)), [][]byte{backup})(yield)
+	}
+}
+
+// pieces clears each element of blocks when it reaches it.
+func pieces(sum, size uint64, blocks [][]byte) iter.Seq[*command.Restore] {
+	return func(yield func(*command.Restore) bool) {
+		piece := command.Restore{Sum: sum, Size: size}
+		for i, block := range blocks {
+			blocks[i] = nil
+			for piece.Data = range slices.Chunk(block, pieceBytes) {
+				if !yield(&piece) {
+					return
+				}
+				piece.At += uint64(len(piece.Data))
 			}
-			piece.At += uint64(len(data))
 		}
 	}
 }
@@ -55,6 +65,21 @@ func (m *Machine) IntoBackup(to Destination) ([]byte, error) {
 		return nil, err
 	}
 	return m.encode(codec.ThirdReleaseWriter), nil
+}
+
+// IntoPieces is [Machine.IntoBackup] followed by [Pieces], but it frees each piece once that is yielded, so
+// that the sender's copy shrinks as its replica's grows. The sequence can be used once.
+func (m *Machine) IntoPieces(to Destination) (iter.Seq[*command.Restore], error) {
+	if err := m.endSessions(to); err != nil {
+		return nil, err
+	}
+	var whole arrival
+	begin := func(size int64) error { whole.size = uint64(size); return nil }
+	add := func(data []byte) error { whole.add(data); return nil }
+	if err := m.freeze(codec.ThirdReleaseWriter).Encode(&sync.Mutex{}, begin, add); err != nil {
+		return nil, err
+	}
+	return pieces(whole.checksum(), whole.size, whole.blocks), nil
 }
 
 // endSessions turns the state into that of a backup.

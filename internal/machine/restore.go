@@ -95,20 +95,26 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 
 func (t *arrival) drop() { *t = arrival{limit: t.limit} }
 
+func (t *arrival) checksum() uint64 {
+	sum := mix(0, t.have)
+	for _, b := range t.blocks {
+		sum = mixMore(sum, b)
+	}
+	return sum
+}
+
 // open reads a backup that is complete, and finds whatever is wrong with it. A backup of a
 // version above the cluster's is refused, because some replica may be unable to read it.
 func (t *arrival) open(moved *codec.ClockShift, cluster uint8) (*Machine, error) {
-	sum := mix(0, t.have)
-	var parts []io.Reader
-	for _, b := range t.blocks {
-		sum = mixMore(sum, b)
-		parts = append(parts, bytes.NewReader(b))
-	}
-	if t.size != t.have || t.sum != sum {
+	if t.size != t.have || t.sum != t.checksum() {
 		return nil, errors.New("the backup fails its checksum")
 	}
 	if t.have > 0 && t.blocks[0][0] > cluster {
 		return nil, errors.New("the backup is of a newer version than the cluster")
+	}
+	var parts []io.Reader
+	for _, b := range t.blocks {
+		parts = append(parts, bytes.NewReader(b))
 	}
 	t.blocks = nil // so that each is collected once it is read
 	reader := codec.StreamReader

@@ -49,3 +49,19 @@ func TestAtVersionThreeARestoreHasTheVerdictOfTheThirdRelease(t *testing.T) {
 		require.True(t, accepted(version.Fourth, unpadded), "%+v", v)
 	}
 }
+
+func TestStreamedPiecesAreThoseOfTheWholeBackup(t *testing.T) {
+	from := withSchedule(t, 600_000, 600_000) // more than a block
+	m, err := decoded(from.m.Encode(), nil)
+	require.NoError(t, err)
+	streamed, err := m.IntoPieces(Destination{})
+	require.NoError(t, err)
+	var got, want []command.Restore
+	for piece := range streamed {
+		got = append(got, *piece)
+	}
+	for piece := range Pieces(from.backupFor(Destination{})) {
+		want = append(want, *piece)
+	}
+	require.Equal(t, want, got)
+}

@@ -100,9 +100,11 @@ func (m *Machine) Digest() uint64 { return mixBytes(0, m.Encode()) }
 // Freeze returns a view of the present state. Like Apply, it needs exclusive access. Its cost
 // grows with the number of queues, schedules, limiters and sessions, but not with their contents.
 // Apply keeps old records for the view until [codec.View.Encode] has returned or [codec.View.Release] is called.
-func (m *Machine) Freeze() *codec.View {
+func (m *Machine) Freeze() *codec.View { return m.freeze(codec.Writer) }
+
+func (m *Machine) freeze(writer func([]byte, uint8) codec.Coder) *codec.View {
 	v := &codec.View{Version: m.ClusterVersion, Rev: uint64(m.LastRev), SliceRecords: sliceRecords}
-	k := codec.Writer([]byte{m.ClusterVersion}, m.ClusterVersion)
+	k := writer([]byte{m.ClusterVersion}, m.ClusterVersion)
 	k.View = v
 	m.Fields(&k)
 	v.Head = k.Written()
