@@ -12,6 +12,10 @@ type Arrival struct {
 	WasStandby bool // a predecessor of its name was a standby
 	Voters     int  // as it is configured
 	Standbys   int
+
+	// Set by the leader.
+	KeepsCopies bool   // its settings ask for more than one replica
+	Commit      uint64 // its commit index when the node first asked
 }
 
 // Shortfall is redundancy that an arriving node has yet to restore. The zero value is none.
@@ -27,7 +31,8 @@ type Shortfall struct {
 
 // Shortfall says what is missing before a counts as back. A node stands for its predecessor of the
 // same name and for votes that are vacant. A fresh node also stands for voters that are down,
-// because it may be their replacement under another name.
+// because it may be their replacement under another name. Any node that may vote stands for the
+// second copy of a state that is only in the memory of one voter.
 func (v *View) Shortfall(a Arrival) Shortfall {
 	short := Shortfall{WasStandby: a.WasStandby}
 	voters := v.voters()
@@ -58,10 +63,27 @@ func (v *View) Shortfall(a Arrival) Shortfall {
 		short.Why = voterDown(down[0].Name)
 	case v.reachable(&a) > len(voters):
 		short.Why = fmt.Sprintf("the cluster has %d of %d voters, and more are being added", len(voters), a.Voters)
+	case a.KeepsCopies && v.SoleVoterInMemory() && !slices.ContainsFunc(standbys, func(s Seat) bool { return v.hasCopy(&s, &a) }):
+		// A large state takes any time to arrive.
+		short.Certain = slices.ContainsFunc(v.Seats, func(s Seat) bool { return !s.Voter && (s.Active || s.Heard) })
+		short.Why = fmt.Sprintf("the only copy of the state is in the memory of %s, and no standby has received it yet", voters[0].Name)
 	case short.WasStandby && !follows && len(standbys) < a.Standbys:
 		short.Why = fmt.Sprintf("%s was a standby and came back without its log, and does not follow the log yet", a.Name)
 	}
 	return short
+}
+
+// SoleVoterInMemory reports whether the cluster has one voter, and that one has no directory.
+func (v *View) SoleVoterInMemory() bool {
+	voters := v.voters()
+	return len(voters) == 1 && !voters[0].Durable
+}
+
+// hasCopy reports whether a standby stays, and has all that was committed when a arrived. The
+// predecessor of a does not count, although Raft and gossip may still show it.
+func (v *View) hasCopy(s *Seat, a *Arrival) bool {
+	n, known := v.node(s.ID)
+	return s.Match >= a.Commit && (s.ID == a.ID || s.Name != a.Name && known && v.eligible(&n))
 }
 
 // voterDown is the reason that a fresh node gives while a voter does not answer.

@@ -256,10 +256,10 @@ func (p *Pilot) admissible(v *View, n *Node) bool {
 	return true
 }
 
-// hurry reports whether the group lacks a voter, or will.
+// hurry reports whether the group lacks a voter or will, or may lack a second copy of its state.
 func (p *Pilot) hurry(v *View) bool {
 	voters := v.voters()
-	return len(voters) < p.set.Voters || slices.ContainsFunc(voters, func(s Seat) bool {
+	return len(voters) < p.set.Voters || v.SoleVoterInMemory() || slices.ContainsFunc(voters, func(s Seat) bool {
 		why, _ := p.gone(v, &s)
 		return why != "" || !s.Active
 	})

@@ -3,12 +3,12 @@ package voter
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/voters"
@@ -21,6 +21,10 @@ const MethodShortfall = "seats/shortfall"
 
 // arrivalMemory is how long the leader counts a node that has asked it and that gossip does not show.
 const arrivalMemory = 5 * time.Second
+
+// commitMemory is how long the leader keeps the commit index of a node's first request after its last
+// one. It outlasts the time between two requests at any pace.
+const commitMemory = time.Minute
 
 // Flags of MethodShortfall.
 const (
@@ -36,6 +40,28 @@ const (
 type arrivals struct {
 	mu    sync.Mutex
 	asked map[voters.Node]time.Time
+	first map[uint64]firstRequest // by Raft ID
+}
+
+// firstRequest is the commit index when a node first asked. A standby under load never has the latest one.
+type firstRequest struct {
+	commit   uint64
+	repeated time.Time
+}
+
+// commitAtFirst returns the commit index at the first request of a node. commit is the current one.
+func (a *arrivals) commitAtFirst(id, commit uint64) uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.first == nil {
+		a.first = map[uint64]firstRequest{}
+	}
+	maps.DeleteFunc(a.first, func(_ uint64, r firstRequest) bool { return time.Since(r.repeated) > commitMemory })
+	if r, asked := a.first[id]; asked {
+		commit = r.commit
+	}
+	a.first[id] = firstRequest{commit, time.Now()}
+	return commit
 }
 
 // note records n, and adds to view the recent arrivals that it lacks.
@@ -84,26 +110,30 @@ func (srv *Server) AnswerShortfall(ctx context.Context, from transport.Peer, req
 	}
 	view, _ := v.outlook()
 	srv.arrivals.note(a.Node, view)
+	a.KeepsCopies, a.Commit = srv.cfg.Standbys > 0 || v.targetVoters(view) > 1, srv.arrivals.commitAtFirst(a.ID, view.Commit)
 	short := view.Shortfall(a)
-	// Raft counts a voter as active for an election timeout after its death.
+	// Raft counts a member as active for an election timeout after its death.
 	if short.Why == "" && a.Fresh && !a.NonVoter {
-		silent := srv.silentVoters(ctx, v.seats.Load().All)
+		silent := srv.silentMembers(ctx, view)
 		for i := range view.Seats {
-			view.Seats[i].Active = view.Seats[i].Active && !slices.Contains(silent, view.Seats[i].ID)
+			if s := &view.Seats[i]; slices.Contains(silent, s.ID) {
+				s.Active, s.Heard = false, false
+			}
 		}
 		short = view.Shortfall(a)
 	}
 	return append([]byte{bit(short.Certain, shortfallCertain) | bit(short.WasStandby, arrivalWasStandby)}, short.Why...), nil
 }
 
-// silentVoters returns the raft ids of the other voters whose nodes do not answer a request.
-func (srv *Server) silentVoters(ctx context.Context, seats []command.Seat) []uint64 {
+// silentMembers returns the Raft IDs of the other voters whose nodes do not answer a request, and those
+// of such standbys if the state has no other copy.
+func (srv *Server) silentMembers(ctx context.Context, view *voters.View) []uint64 {
 	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(srv.cfg.Transport, protocol.RequestTimeout*3/4))
 	defer cancel()
-	silent, hash := make([]uint64, len(seats)), srv.host.Hash()
+	silent, hash := make([]uint64, len(view.Seats)), srv.host.Hash()
 	var wg sync.WaitGroup
-	for i, s := range seats {
-		if s.Voter && s.Name != srv.cfg.Name {
+	for i, s := range view.Seats {
+		if (s.Voter || s.Active && view.SoleVoterInMemory()) && s.Name != srv.cfg.Name {
 			wg.Go(func() {
 				if _, err := srv.cfg.Transport.Call(ctx, s.Name, protocol.MethodLeader, hash[:]); err != nil {
 					silent[i] = s.ID
