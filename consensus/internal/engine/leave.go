@@ -223,14 +223,22 @@ func (e *Engine) askLeaderAboutSeat(ctx context.Context, method string, req []by
 	return local(ctx, transport.Peer{Name: e.cfg.Name, Boot: e.cfg.Boot}, req)
 }
 
-// worthAsking reports whether Leave should go on after no leader has answered for so long.
+// worthAsking reports whether Leave should go on after no leader has answered for so long. That a voter
+// has failed is only a guess of gossip, and is out of date after a partition. So it counts only when
+// there has been time for an election, and Raft has no leader either.
 func (e *Engine) worthAsking(silence time.Duration) bool {
 	v := e.replica()
-	if v == nil || !e.quorumRuns(true) {
+	if v == nil || e.quorumHasLeft() {
 		return false
 	}
 	if electing := silence < 3*lag.Of(e).Stretch(e.cfg.Pace.ElectionTimeout()); electing || !v.Votes() {
 		return electing
+	}
+	if !v.Position().Leaderless {
+		return true
+	}
+	if !e.quorumRuns(true) {
+		return false
 	}
 	if flags, _ := e.departure.add(0); flags&voter.LeavePermanent != 0 || e.cfg.Dir == "" {
 		return true
@@ -253,11 +261,22 @@ func (e *Engine) ownVerdict() voters.Verdict {
 	return voters.KeptQuorum
 }
 
+// quorumHasLeft reports whether so many voters have announced their end that no quorum remains. Gossip
+// lists voters that have failed, but not those that have left.
+func (e *Engine) quorumHasLeft() bool {
+	return !e.majority(true, func(p *config.Peer) bool { return !p.Leaving && !p.Sick })
+}
+
 // quorumRuns reports whether gossip shows a majority of the voters running, with or without this node.
 func (e *Engine) quorumRuns(withSelf bool) bool {
+	return e.majority(withSelf, func(p *config.Peer) bool { return !p.Dead && !p.Leaving && !p.Sick })
+}
+
+// majority reports whether the peers that count are a majority of the voters, with or without this node.
+func (e *Engine) majority(withSelf bool, counts func(*config.Peer) bool) bool {
 	running := map[uint64]bool{e.founder.Identity().RaftID: withSelf}
 	for _, p := range e.cfg.Roster.Peers() {
-		running[p.RaftID] = !p.Dead && !p.Leaving && !p.Sick
+		running[p.RaftID] = counts(&p)
 	}
 	seats, up := e.voterSeats(), 0
 	for _, s := range seats {

@@ -164,8 +164,10 @@ func (v *Voter) outlook() (*voters.View, uint64) {
 			out.Joining = out.Joining || !p.Dead && !p.Leaving
 			continue // no candidate until it is known that it may vote
 		}
+		// After a partition, a member answers Raft seconds before gossip withdraws its verdict.
+		answers := slices.ContainsFunc(out.Seats, func(s voters.Seat) bool { return s.ID == p.RaftID && (s.Active || s.Heard) })
 		out.Nodes = append(out.Nodes, voters.Node{
-			ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead,
+			ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead || answers,
 			Leaving: p.Leaving, Drained: p.Leaving, Sick: p.Sick,
 			// An id that was removed is refused for ever, and would be proposed again at each look.
 			Spoken: p.Spoken || v.MemberStatus(p.RaftID) == MemberRemoved,

@@ -180,9 +180,9 @@ func discount(view *voters.View, id uint64) {
 
 // judge answers leaving nodes from the view on which step was planned.
 func (a *autopilot) judge(questions []*question, view *voters.View, step voters.Step) {
-	// A new leader has not heard from its voters yet, and would take them for down.
+	// A new leader has not heard from its voters and standbys yet, and would take them for down.
 	unsure := time.Since(a.began) < a.voter.pace.ElectionTimeout() && slices.ContainsFunc(view.Seats, func(s voters.Seat) bool {
-		return s.Voter && s.Match == 0
+		return s.Match == 0
 	})
 	view.Busy = view.Busy || step.Kind != voters.Wait
 	for _, q := range questions {
