@@ -14,6 +14,9 @@ import (
 // as it likes (RFC 2365), and the port after that of gossip.
 var lanGroup = &net.UDPAddr{IP: net.IPv4(239, 77, 66, 1), Port: 7947}
 
+// listInstead is the way out where multicast does not work.
+const listInstead = "or replace lan:// in Join with the addresses of the other nodes"
+
 // multicast is the network segments that this machine is on. They may change: each Send looks
 // at what there is.
 type multicast struct {
@@ -55,7 +58,7 @@ func (m *multicast) Send(b []byte) error {
 	if len(errs) < len(ways) {
 		return nil
 	}
-	return errors.Join(errs...)
+	return fmt.Errorf("%w; allow multicast to %v, %s", errors.Join(errs...), lanGroup, listInstead)
 }
 
 // open makes two sockets. What the one that listens to the group sends is not heard on this
@@ -93,7 +96,7 @@ func segments() (ways []net.Interface, err error) {
 		}
 	}
 	if len(ways) == 0 {
-		return nil, errors.New("no network interface is up that can multicast")
+		return nil, errors.New("no network interface that can multicast is up; connect this machine to the network, " + listInstead)
 	}
 	return ways, nil
 }
@@ -132,11 +135,15 @@ func (m *multicast) Close() error {
 }
 
 // LANAddr returns the address of this machine on the segment that beacons are sent to first.
-// Nothing is sent.
-func LANAddr() (netip.Addr, error) {
-	conn, err := net.DialUDP("udp4", nil, lanGroup)
+// Nothing is sent. It fails on a machine that has neither a default route nor one for multicast.
+func LANAddr() (netip.Addr, error) { return addrTowards(lanGroup) }
+
+// addrTowards returns the source address of the route to a group.
+func addrTowards(group *net.UDPAddr) (netip.Addr, error) {
+	conn, err := net.DialUDP("udp4", nil, group)
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("find the address on the local network: %w", err)
+		return netip.Addr{}, fmt.Errorf("find the address on the local network: lan:// needs a route to its multicast group (%w); "+
+			"set Advertise to this machine's address on that network, add a default route or one for %v, %s", err, group.IP, listInstead)
 	}
 	defer conn.Close()
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap(), nil
