@@ -46,6 +46,22 @@ func BenchmarkFormation(b *testing.B) {
 	took.report(b, "formed")
 }
 
+// BenchmarkFormationWithoutDisks measures how long three listed nodes without directories or a backup
+// store take from the first Start until all are ready. One op is one cluster.
+func BenchmarkFormationWithoutDisks(b *testing.B) {
+	var took sample
+	for range b.N {
+		began := time.Now()
+		nodes, _ := real(b, 3, func(_ int, c *node.Config) { c.Dir = "" })
+		took = append(took, time.Since(began))
+		for i, n := range nodes {
+			require.NoError(b, n.Close())
+			nodes[i] = nil
+		}
+	}
+	took.report(b, "ready")
+}
+
 // BenchmarkWatch is one put at a time on one node, watched on another: from the begin
 // of the put until its writer and its watcher are told. One op is one put.
 func BenchmarkWatch(b *testing.B) {
