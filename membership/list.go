@@ -32,10 +32,12 @@ type List struct {
 	self transport.Peer
 	name string // under gossip: name#boot
 	home uint64 // Config.ClusterID
-	conf *memberlist.Config
-	ml   *memberlist.Memberlist // nil only if it could not be created
-	port *port
-	logs *logs
+
+	seekNow func() // starts the next round of the seeker; nil on an observer
+	conf    *memberlist.Config
+	ml      *memberlist.Memberlist // nil only if it could not be created
+	port    *port
+	logs    *logs
 
 	observer bool // made by Observe
 
@@ -106,6 +108,7 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	}
 	s := &seeker{list: l, sources: sources, rng: rand.New(rand.NewPCG(seed, seed)), pace: tunings[cfg.Pace], woken: make(chan struct{}, 1)}
 	l.callOut(cfg, s)
+	l.seekNow = s.wake
 	first := make(chan struct{})
 	l.tasks.Go(func() { s.run(l.ctx, func() { close(first) }) })
 	l.tasks.Go(l.announce)
@@ -313,6 +316,7 @@ func (l *List) Note(n Note) {
 	learned := n.Cluster != l.own.note.Cluster
 	// Telling the same again would cost every member a message and change nothing.
 	same := l.own.note == n
+	candidate := n.Eligible && !l.own.note.Eligible && n.Cluster == 0 && l.roster.others() > 0
 	l.own.note = n
 	if learned {
 		l.excludeAll(time.Now())
@@ -320,6 +324,9 @@ func (l *List) Note(n Note) {
 	l.mu.Unlock()
 	if !same {
 		l.hasNews()
+	}
+	if candidate && l.seekNow != nil {
+		l.seekNow()
 	}
 }
 

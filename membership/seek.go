@@ -15,10 +15,11 @@ import (
 // dead, so two sides of a split that have given each other up meet only through it,
 // and so do islands that were born apart.
 const (
-	rejoinEvery = 10 * time.Second // in company: two lost members and one unknown seed
-	retryMost   = 15 * time.Second // alone: the seeds, at growing intervals
-	maxJoins    = 4                // at a time
-	maxTries    = 16               // seeds in one round
+	rejoinEvery  = 10 * time.Second // in company: two lost members and one unknown seed
+	formingEvery = time.Second      // in company, on a node that waits for a bootstrap, which needs a current list
+	retryMost    = 15 * time.Second // alone: the seeds, at growing intervals
+	maxJoins     = 4                // at a time
+	maxTries     = 16               // seeds in one round
 )
 
 // seeker finds other nodes, at the start and for ever after. It belongs to one goroutine.
@@ -63,6 +64,9 @@ func (s *seeker) run(ctx context.Context, first func()) {
 			retry = min(2*retry, retryMost)
 		} else {
 			retry = s.pace.firstRetry
+			if s.list.awaitsBootstrap() {
+				wait = s.jitter(formingEvery+s.list.port.load.dialBackoff(), 0.2)
+			}
 		}
 		select {
 		case <-time.After(wait):
@@ -159,4 +163,19 @@ func (s *seeker) join(ctx context.Context, targets []netip.AddrPort) {
 // do not call together.
 func (s *seeker) jitter(d time.Duration, share float64) time.Duration {
 	return time.Duration(float64(d) * (1 + share*(2*s.rng.Float64()-1)))
+}
+
+// awaitsBootstrap reports whether this node has no cluster and may take part in a bootstrap.
+func (l *List) awaitsBootstrap() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.own.note.Eligible && l.own.note.Cluster == 0
+}
+
+// Rejoin exchanges states with the node at a seed address now, also if gossip still shows an earlier process
+// there. The list does so by itself within some seconds. Rejoin takes 3 s at most, and ends at Close.
+func (l *List) Rejoin(seed netip.AddrPort) {
+	if l.ml != nil && l.ctx.Err() == nil {
+		_, _ = l.ml.Join([]string{seed.String()}) // memberlist logs why it fails
+	}
 }

@@ -24,7 +24,7 @@ const probeTime = 900 * time.Millisecond
 //
 // It serves, by GET and HEAD:
 //
-//	/livez    200 until Close. Without a quorum, too: a restart would only lose what lives.
+//	/livez    200 until Close or [ErrSuperseded]. Without a quorum, too: a restart would only lose what lives.
 //	/livez/replica
 //	          as /livez, but 503 with the cause once this node's replica has stopped for good
 //	          ([Status].Err) or its address has changed, so that an orchestrator restarts the node.
@@ -62,6 +62,9 @@ func (n *Node) Handler() http.Handler {
 
 // live does not wait for the state machine, which pauses on all voters at once during a restore.
 func (n *Node) live() error {
+	if err := context.Cause(n.superseded()); err != nil {
+		return err
+	}
 	if n.isClosed() {
 		return fmt.Errorf("status of node %s: %w", n.name, consensus.ErrClosed)
 	}

@@ -135,6 +135,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.stop()
 		return nil, fmt.Errorf("start node %s: %w", id.Name, err)
 	}
+	context.AfterFunc(n.superseded(), func() { _ = n.Close() }) // Close keeps its error for later callers
 	cfg.Logger.Info("node started", "node", n.name, "cluster", display.Text(n.cluster), "addr", n.Addr(), "dir", display.Text(cfg.Dir),
 		"boot", id.Boot, "build_level", n.engine.Status().BuildLevel)
 	return n, nil
@@ -217,6 +218,7 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access, Seeded: cfg.seeded(),
 		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10, JoinComplete: cfg.JoinComplete,
+		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
 	}
 }
 
@@ -243,13 +245,14 @@ func (n *Node) succeed(log *slog.Logger) {
 var ErrRefused = errors.New("refused")
 
 // ErrClusterConflict reports that this node's directory belongs to another cluster than the nodes
-// in sight. Two clusters that were founded never become one.
+// in sight. Two clusters with data directories never become one by themselves.
 var ErrClusterConflict = errors.New("the directory is not of the cluster")
 
 // Ready returns when a quorum is known and this node can use it. Until then calls
 // wait; nobody has to call Ready. The error Is the cause of ctx and says what is
 // missing: among others it Is [ErrNameTaken], [ErrRefused] or [ErrClusterConflict], as those of
-// calls that wait in vain are. A node whose storage is damaged returns that.
+// calls that wait in vain are. A node whose storage is damaged returns that, and one that has given way
+// to another cluster returns [ErrSuperseded].
 //
 // A nil result also means that the next node of a rolling restart may stop. A voter or standby has
 // caught up with the log. A node that came back without its log has had its vote restored. A node
@@ -319,6 +322,7 @@ func (n *Node) stop() error {
 	if n.backups != nil {
 		n.backups.Close()
 	}
+	n.saveSuperseded()
 	if n.engine != nil {
 		errs = append(errs, n.engine.Close())
 	}

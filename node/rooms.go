@@ -33,9 +33,10 @@ type roster struct {
 	own  *atomic.Pointer[membership.Note] // the last announcement
 }
 
-func (r roster) Changed() <-chan struct{} { return r.list.Changed() }
-func (r roster) Backoff() time.Duration   { return r.list.Backoff() }
-func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
+func (r roster) Changed() <-chan struct{}   { return r.list.Changed() }
+func (r roster) Backoff() time.Duration     { return r.list.Backoff() }
+func (r roster) Seeds() []netip.AddrPort    { return r.list.Seeds() }
+func (r roster) Rejoin(seed netip.AddrPort) { r.list.Rejoin(seed) }
 
 func (r roster) ListedSeeds() ([]netip.AddrPort, time.Time)    { return r.list.ListedSeeds() }
 func (r roster) Forwards() map[netip.AddrPort][]netip.AddrPort { return r.list.Forwards() }

@@ -29,7 +29,7 @@ func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout /
 
 // Run starts a node, calls each function in a goroutine of its own, and leaves the cluster when it is
 // time to stop: on SIGINT or SIGTERM, when ctx ends, when a function fails or panics, when all have
-// returned, or with [ErrAddressChanged], so that the platform restarts the program.
+// returned, or with [ErrAddressChanged] or [ErrSuperseded], so that the platform restarts the program.
 // It does not wait for [Node.Ready] first, so that probes can be served meanwhile.
 //
 // Stopping takes at most [Config].LeaveTimeout, 25 s by default:
@@ -87,6 +87,8 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 		case <-ctx.Done():
 		case <-n.closed:
 			stop(consensus.ErrClosed)
+		case <-n.superseded().Done():
+			stop(fmt.Errorf("%w because %w", context.Canceled, ErrSuperseded))
 		case lost := <-n.environment.address.raised:
 			g.errs = append(g.errs, fmt.Errorf("run node: %w: %w", ErrAddressChanged, lost))
 			stop(fmt.Errorf("%w because %w", context.Canceled, ErrAddressChanged))
@@ -104,7 +106,11 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 	drain, cancel := context.WithTimeout(leave, drainTime(timeout-n.backups.Reserve(timeout)))
 	defer cancel()
 	g.wait(drain)
-	err = n.Leave(leave)
+	if err = context.Cause(n.superseded()); err != nil {
+		err = errors.Join(fmt.Errorf("run node: %w", err), n.Close())
+	} else {
+		err = n.Leave(leave)
+	}
 	g.wait(leave)
 	return errors.Join(g.err(), err)
 }

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -189,7 +190,9 @@ func (t *Transport) welcome(conn *quic.Conn) {
 	if err == nil {
 		return
 	}
-	t.log.Debug("connection refused", "from", conn.RemoteAddr().String(), "reason", err)
+	if !errors.Is(err, errAskedOnce) {
+		t.log.Debug("connection refused", "from", conn.RemoteAddr().String(), "reason", err)
+	}
 	_ = conn.CloseWithError(reason(err), t.closeMessage(err))
 	t.windows.release(conn)
 	t.mu.Lock()
@@ -200,22 +203,27 @@ func (t *Transport) welcome(conn *quic.Conn) {
 // answerHello bounds each step by firstByte, because the connection takes one of maxConnections
 // from its first packet on.
 func (t *Transport) answerHello(conn *quic.Conn) error {
-	cert, err := t.certificate(conn)
-	if err != nil {
-		return err
+	cert, refused := t.certificate(conn)
+	if refused != nil && !errors.Is(refused, errSelf) { // a node of this name may still call once
+		return refused
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, firstByte)
 	defer cancel()
 	control, err := conn.AcceptStream(ctx)
 	if err != nil {
-		return err
+		return cmp.Or(refused, err)
 	}
 	_ = errors.Join(control.SetReadDeadline(time.Now().Add(firstByte)), control.SetWriteDeadline(time.Now().Add(firstByte)))
 	var class [1]byte
 	if _, err := io.ReadFull(control, class[:]); err != nil {
-		return err
+		return cmp.Or(refused, err)
 	}
-	if class[0] == askLocation {
+	switch {
+	case class[0] == askOnce:
+		return t.answerOnce(ctx, conn, control, cert)
+	case refused != nil:
+		return refused
+	case class[0] == askLocation:
 		return errLocationAsked
 	}
 	if Class(class[0]) != classControl {

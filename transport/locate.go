@@ -32,7 +32,7 @@ func (t *Transport) Locate(ctx context.Context, addr netip.AddrPort) (Peer, erro
 	if err != nil && !errors.Is(err, errSelf) {
 		return Peer{}, fmt.Errorf("locate %v: %w", addr, err)
 	}
-	if stream, err := conn.OpenStream(); err == nil { // a node of this name closes without being asked
+	if stream, err := conn.OpenStream(); err == nil {
 		_, _ = stream.Write([]byte{askLocation})
 	}
 	_, err = conn.AcceptStream(ctx) // waits for the close

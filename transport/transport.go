@@ -62,6 +62,8 @@ type Transport struct {
 	outdated atomic.Pointer[tooOldError]   // set once a peer has refused this build as too old
 	enforcer atomic.Pointer[string]        // the last peer that connected with Enforces; written under mu
 
+	once atomic.Pointer[func(Identity, []byte) []byte] // see AnswerAt
+
 	rotating  sync.Mutex    // held by SetSecrets
 	rotations atomic.Uint64 // calls of SetSecrets so far
 

@@ -18,10 +18,9 @@
 //     must be accounted for, so two groups can decide only if neither lists a node of the other;
 //   - a node that keeps nothing on disk comes back as a new identity, so its answer
 //     counts only towards a founding that all Expect nodes accept;
-//   - founders hold promises from a majority of the addresses that their
-//     configuration names, or account for all of them where some are forwarded:
-//     late nodes with the same configuration, cut off from the
-//     cluster that exists, cannot found a second one.
+//   - the nodes must account for the addresses that their configuration names, as package
+//     forming decides, so that late nodes with the same configuration, cut off from the
+//     cluster that exists, cannot bootstrap a second one.
 //
 // Whoever has decided answers every question with the decision (formed wins), and
 // no answer is never taken for "no cluster there".

@@ -32,6 +32,10 @@ type Rules struct {
 
 	SeedsListed   bool // Seeds is the whole answer of sources that also name nodes out of reach
 	SeedsComplete bool // the user says that those sources name every node
+	Multicast     bool // a source finds only the nodes in reach
+
+	Lease, CallWindow time.Duration // see forming.Evidence
+	Unchanged         time.Duration // how long Seen has stood
 
 	Seen       []Candidate // without this node; failed ones stay until gossip forgets them
 	Bystanders []string    // addresses of running nodes that have no cluster and take no part
@@ -64,10 +68,10 @@ func (r *Rules) Digest() uint32 {
 	return h.Sum32()
 }
 
-// Judge says whether this node should propose now.
-// unchanged is how long Seen has stood. A nil error means propose; any other
-// says what is missing, for people.
+// Judge says whether this node should propose now, and records in Unchanged how long Seen has stood.
+// A nil error means propose; any other says what is missing.
 func (r *Rules) Judge(unchanged time.Duration) error {
+	r.Unchanged = unchanged
 	if r.Expect == 0 {
 		return r.lacks("this node only joins (Expect 0), and %s", r.leads())
 	}
@@ -89,33 +93,33 @@ func (r *Rules) Judge(unchanged time.Duration) error {
 	if len(ids) < r.Expect {
 		wait += Settle
 	}
+	if !durable(ids) && rank > 0 {
+		wait += r.CallWindow
+	}
 	if unchanged < wait {
 		return r.lacks("%d of %d nodes in sight, %v until this node proposes", len(ids), r.Expect, wait-unchanged)
 	}
 	return nil
 }
 
-// enough reports whether these identities together may found: a quorum of the population, and as
-// many as there are seats, since the voters are chosen among them. With one that keeps nothing on
-// disk it takes all Expect, because such a node may have promised the same to others before it was
-// restarted. And they hold the addresses in Join (see holdSeeds), or nodes that came late to an old
-// cluster and cannot reach it would found a second one (protocol 7). Where a quorum is not
-// enough, see everyone.
+// enough returns nil if these identities together may bootstrap. They must be a quorum of the population,
+// and as many as there are voters, since those are chosen among them. With one that has no directory it
+// takes all Expect, because such a node may have promised the same to others before it was restarted.
+// Where a quorum is not enough, it takes every running candidate. Package forming decides the rest.
 func (r *Rules) enough(ids []Identity) error {
-	if r.unanimous() {
-		return r.everyone(ids)
-	}
 	need := max(r.Quorum(), r.Seats())
-	if slices.ContainsFunc(ids, func(i Identity) bool { return !i.Durable }) {
+	if r.unanimous() {
+		need = max(r.Expect, len(r.Participants())+1)
+	} else if !durable(ids) {
 		need = r.Expect
 	}
 	if len(ids) < need {
 		return r.lacks("%d of the %d nodes that founding needs (Expect %d), and %s", len(ids), need, r.Expect, r.leads())
 	}
-	if r.FoundAlone {
-		return nil
+	if _, err := r.Decide(ids); err != nil {
+		return r.lacks("%w", err)
 	}
-	return r.holdSeeds(ids)
+	return nil
 }
 
 // lacks is why there is no cluster yet, for people.
@@ -127,6 +131,9 @@ func (r *Rules) lacks(format string, args ...any) error {
 // may come to be with the first node: without a word here a typing error in Join would never show.
 func (r *Rules) leads() string {
 	others := slices.DeleteFunc(slices.Clone(r.Seeds), func(s string) bool { return s == r.Self.Addr })
+	if len(others) == 0 && r.Multicast {
+		return "lan:// has found no other node: check that they have the same secret, and that the network passes multicast"
+	}
 	if len(others) == 0 {
 		return "Join leads to no other address: do its names resolve?"
 	}

@@ -31,7 +31,7 @@ func TestForwardedSeedsCountOnlyIfTheyCanHideNobody(t *testing.T) {
 				r.Forwards[seed] = strings.Split(nodes, "")
 			}
 		}
-		if err := r.holdSeeds(ids); c.want == "" {
+		if _, err := r.Decide(ids); c.want == "" {
 			require.NoError(t, err, name)
 		} else {
 			require.ErrorContains(t, err, c.want, name)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/forming"
 )
 
 // Position describes a replica. It is zero on a node without one.
@@ -50,8 +51,27 @@ type Replica interface {
 	// has acknowledged a later write.
 	Seal() (sealed, complete bool)
 
-	// OnLoss sets the function that is asked before this node continues a cluster that has lost its majority.
-	OnLoss(Consult)
+	// Standing describes this node and its group.
+	Standing() forming.Standing
+
+	// Inherit records what the store says about the lineage of a group, if this node belongs to it.
+	Inherit(forming.Group, forming.Lineage)
+
+	// Members returns the advertised addresses of the voters and standbys, and the longest lease in use.
+	Members() (addrs []string, lease time.Duration)
+
+	// Ask returns the standings of the nodes that answer at addrs. The question changes nothing there.
+	Ask(ctx context.Context, addrs []string) []forming.Standing
+
+	// GiveWay stops this node's group for the one that the store names.
+	GiveWay(to forming.Standing)
+
+	// Superseded returns a context that is cancelled, with the reason as its cause, when this node must stop
+	// because another group has taken the place of its own.
+	Superseded() context.Context
+
+	// UseStore sets the store that is asked before this node continues a cluster that has lost its majority.
+	UseStore(Store)
 
 	// ConfirmLoss declares, on behalf of a user, that the nodes that do not answer have stopped.
 	ConfirmLoss(ctx context.Context) error
@@ -59,7 +79,9 @@ type Replica interface {
 
 // Remains is what is left of a cluster that has lost its majority.
 type Remains struct {
-	Cluster uint64
+	Group   forming.Group   // that is to continue it
+	Lineage forming.Lineage // of that group; Origin is 0 until a state is found
+
 	State   []byte    // as machine.Machine.Encode returns it; nil if there is none
 	Source  string    // of State, for the log
 	Current time.Time // State has all that was committed before this time
@@ -68,5 +90,13 @@ type Remains struct {
 	Index, Incarnation uint64
 }
 
-// Consult adds what a backup store knows to the remains. After an error the cluster must not continue yet.
-type Consult func(context.Context, Remains) (Remains, error)
+// Store is a backup store, as a node sees it that may continue a cluster that has lost its majority.
+type Store interface {
+	// LastClaim looks once at the claim of the group that has used the store last. The silence that it
+	// reports grows from call to call.
+	LastClaim(ctx context.Context) (forming.Claim, error)
+
+	// Continue takes the next generation for the group of the remains, and with fromStore replaces their
+	// state by the newest backup. After an error the group must not start.
+	Continue(ctx context.Context, r Remains, fromStore bool) (Remains, error)
+}

@@ -36,6 +36,8 @@ var (
 	// changes that follow are forgotten. The error is a *CompactedError. Who watches anew gets
 	// the present state first.
 	ErrCompacted = errors.New("the history that was asked for is not there")
+	// ErrSuperseded reports that the node has stopped because another cluster has taken the place of its own.
+	ErrSuperseded = errors.New("the cluster was superseded")
 	// ErrClosed reports that the node was closed.
 	ErrClosed = errors.New("closed")
 	// ErrInvalid reports arguments that can never work; nothing was sent.

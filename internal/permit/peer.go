@@ -37,6 +37,7 @@ var peers = [...]struct {
 	// Membership is open to every node.
 	{"gossip", Cluster, "", "", Nothing},
 	{"members/listing", Cluster, "", "", Nothing},
+	{"group/meet", Cluster, "", "", Nothing},       // each end ignores a node that may not vote
 	{"founding/genesis", Cluster, "", "", Nothing}, // bootstrap checks whom it learns a genesis from
 	{"rpc", Cluster, "", "", Nothing},              // each call is checked by its method
 

@@ -52,6 +52,7 @@ type Bootstrapper struct {
 
 	decided   chan struct{} // closed once there is a genesis
 	withdrawn atomic.Bool
+	called    atomic.Pointer[call] // the last one from a member of a cluster
 
 	// writing is held while the acceptor takes a step, and the disk works: it orders the writes of the
 	// store. Nobody who only looks may wait for that. Whoever changes id or broken holds both.
@@ -70,6 +71,7 @@ func New(cfg *config.Config, s *Store, id Identity, enter func() error) *Bootstr
 	f := &Bootstrapper{cfg: cfg, enter: enter, store: s, id: id, decided: make(chan struct{})}
 	f.rules = founding.Rules{
 		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.Name(), FoundAlone: cfg.FoundAlone, Seeded: cfg.Seeded, SeedsComplete: cfg.JoinComplete,
+		Multicast: cfg.JoinLAN, Lease: cfg.ReviveAfter, CallWindow: cfg.CallWindow,
 		Self: founding.Identity{ID: id.RaftID, Name: cfg.Name, Addr: cfg.Transport.Self().Addr.String(), Zone: cfg.Zone, Durable: cfg.Dir != ""},
 	}
 	// A quorum of promises becomes a quorum of voters, so who never votes must not promise.
@@ -95,6 +97,9 @@ func (f *Bootstrapper) Handle(t *transport.Transport) {
 		var m founding.Accept
 		if err := wire.Unmarshal(req, &m); err != nil {
 			return nil, err
+		}
+		if err := f.awaitedCaller(); err != nil {
+			return nil, &transport.RemoteError{Code: transport.Unavailable, Message: err.Error()}
 		}
 		return f.reply(func(s founding.State) (founding.State, founding.Reply) { return s.OnAccept(&f.rules, m) })
 	})
@@ -293,7 +298,7 @@ func (f *Bootstrapper) Run(ctx context.Context) {
 
 // judge returns nil if this node should propose now. It keeps what is still missing for Why.
 func (f *Bootstrapper) judge(r *founding.Rules, peers []config.Peer, unchanged time.Duration, hold *bootstrapHold) error {
-	err := cmp.Or(hold.reason(peers, time.Now()), r.Judge(unchanged))
+	err := cmp.Or(hold.reason(peers, time.Now()), f.awaitedCaller(), r.Judge(unchanged))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lacks = err
@@ -359,6 +364,7 @@ func (f *Bootstrapper) propose(ctx context.Context, rules *founding.Rules) bool 
 		}
 		return false
 	}
+	f.warnOfSilence(rules)
 	return true
 }
 

@@ -76,3 +76,36 @@ func (h *bootstrapHold) reason(peers []config.Peer, now time.Time) error {
 	}
 	return nil
 }
+
+// callHold is how long a call from a member of a cluster holds the bootstrap. It outlasts a round of gossip's
+// search for seeds, after which that member is a peer.
+const callHold = 15 * time.Second
+
+type call struct {
+	from string
+	at   time.Time
+}
+
+// Called records that a member of a cluster has found this node at a seed address.
+func (f *Bootstrapper) Called(from string) { f.called.Store(&call{from, time.Now()}) }
+
+// awaitedCaller returns an error if this node expects to join the cluster of a node that has called.
+func (f *Bootstrapper) awaitedCaller() error {
+	if c := f.called.Load(); c != nil && time.Since(c.at) < callHold && f.Genesis() == nil {
+		return fmt.Errorf("%s belongs to a cluster, and this node has not been able to join it yet", c.from)
+	}
+	return nil
+}
+
+// warnOfSilence logs that nodes without directories have bootstrapped although a seed did not answer.
+func (f *Bootstrapper) warnOfSilence(r *founding.Rules) {
+	ids := []founding.Identity{r.Self}
+	for _, c := range r.Participants() {
+		ids = append(ids, c.Identity)
+	}
+	inMemory := slices.ContainsFunc(ids, func(id founding.Identity) bool { return !id.Durable })
+	if start, _ := r.Decide(ids); start.Silent != "" && inMemory && r.Lease > 0 {
+		f.cfg.Logger.Warn("consensus: a new cluster was bootstrapped although not every seed has answered; if nodes run there, two clusters exist until they meet: check the network, and remove unused addresses from Join",
+			"node", f.cfg.Name, "silent", start.Silent, "waited", r.Unchanged.Round(time.Second))
+	}
+}

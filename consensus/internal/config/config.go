@@ -49,8 +49,8 @@ type Config struct {
 	// goroutine and not after Close. It must not block. Default nil.
 	OnLeader func(name string, term uint64)
 
-	// Expect is the number of nodes that found a cluster together; 0 only joins. It must be the
-	// same on all of them. While more than that are in sight nobody founds, and more than half
+	// Expect is the number of nodes that bootstrap a cluster together; 0 only joins. It must be the
+	// same on all of them. If more than that are in sight all must agree, and more than half
 	// are always needed.
 	Expect int
 
@@ -80,8 +80,16 @@ type Config struct {
 	// Roster of package node.
 	JoinComplete bool
 
-	// ReviveAfter is how long a cluster without directories waits, once it has certainly lost its
-	// majority, before it continues with new voters. It should outlast the leases. Default 0: never.
+	// JoinLAN says that the seeds come from multicast, which finds only the nodes in reach.
+	JoinLAN bool
+
+	// CallWindow is how long nodes without directories wait before a bootstrap, so that running members
+	// which the seeds do not name can call them. Default 0.
+	CallWindow time.Duration
+
+	// ReviveAfter is the lease of the node's session. Nodes without directories wait at least that long
+	// before they continue a cluster that has lost its majority, or bootstrap beside a silent seed.
+	// Default 0: such a cluster never continues, and never gives way to another one.
 	ReviveAfter time.Duration
 
 	// Seeded, if not empty, makes a new cluster serve nothing until its leader has restored a first

@@ -10,6 +10,14 @@ type fullRoster interface {
 	Backoff() time.Duration
 	ListedSeeds() ([]netip.AddrPort, time.Time)
 	Forwards() map[netip.AddrPort][]netip.AddrPort
+	Rejoin(seed netip.AddrPort)
+}
+
+// Rejoin introduces this node to the one at a seed address, if the roster can.
+func Rejoin(r Roster, seed netip.AddrPort) {
+	if s, ok := r.(fullRoster); ok {
+		s.Rejoin(seed)
+	}
 }
 
 // ListedSeeds returns the seeds, and when their lookup began. The time is zero if some may be missing.

@@ -11,8 +11,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/revival"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -86,7 +86,7 @@ func (e *Engine) confirmLoss(ctx context.Context) error {
 			reports[0].Confirmed = append(reports[0].Confirmed, r.Self.Addr)
 		}
 	}
-	if _, err := revival.Decide(reports); err != nil {
+	if _, err := forming.Decide(forming.Evidence{Nodes: reports}); err != nil && !isWait(err) {
 		return err
 	}
 	e.census.confirmed.Store(&confirmation{reports[0].Confirmed, time.Now().Add(e.cfg.ReviveAfter + confirmationLife)})

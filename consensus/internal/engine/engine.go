@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,9 +40,11 @@ type Engine struct {
 
 	blocked blocked
 
-	seedDelay    atomic.Pointer[string] // see localstate.Replica.Explain
-	consultStore atomic.Pointer[localstate.Consult]
-	census       census
+	seedDelay   atomic.Pointer[string] // see localstate.Replica.Explain
+	backupStore atomic.Pointer[localstate.Store]
+	census      census
+	lineage     lineage
+	rivalry     rivalry
 
 	told atomic.Pointer[voter.Members] // the seats, as a voter told a node outside the group; nil before
 
@@ -95,6 +98,7 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	vet := applyPermissions(&e.cfg)
 	e.redundancy.restored = make(chan struct{})
 	e.ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	e.rivalry.superseded, e.rivalry.supersede = context.WithCancelCause(context.Background())
 	id, err := s.Resume(cfg.Logger, wal.Exists)
 	if err != nil {
 		_ = s.Close()
@@ -135,6 +139,8 @@ func (e *Engine) handle() {
 	t.Answer(methodHealth, e.answerHealth)
 	t.Answer(methodCensus, e.answerCensus)
 	t.Answer(methodConfirmLoss, e.answerConfirmLoss)
+	t.Answer(methodMeet, e.answerMember)
+	t.AnswerAt(e.answerMeeting)
 }
 
 // live takes the node from fresh to formed, then keeps its announcement current. A node that
@@ -160,6 +166,9 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 		e.wg.Go(func() { e.enterLater(ctx) })
 	}
 	e.wg.Go(func() { e.trackRedundancy(ctx, fresh) })
+	if e.cfg.ReviveAfter > 0 {
+		e.wg.Go(func() { e.seekOtherGroups(ctx) })
+	}
 	if e.cfg.Dir == "" && !e.cfg.NonVoter && e.cfg.ReviveAfter > 0 {
 		e.wg.Go(func() { e.watchForLoss(ctx) })
 	}
@@ -316,8 +325,8 @@ func (e *Engine) Client() *client.Client { return e.client }
 //
 // A new cluster whose nodes all run this build has reached the newest cluster version by then.
 func (e *Engine) Ready(ctx context.Context) error {
-	if err := e.current(ctx); err != nil {
-		return err
+	if err := e.current(ctx); err != nil || e.rivalry.superseded.Err() != nil {
+		return cmp.Or(context.Cause(e.rivalry.superseded), err)
 	}
 	if err := e.awaitRedundancy(ctx); err != nil {
 		return err

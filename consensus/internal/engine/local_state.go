@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
 )
 
@@ -19,9 +20,21 @@ func (e *Engine) LocalState() localstate.Replica { return localState{e} }
 
 type localState struct{ e *Engine }
 
-func (s localState) Changed() <-chan struct{}    { return s.e.changed() }
-func (s localState) Explain(reason string)       { s.e.seedDelay.Store(&reason) }
-func (s localState) OnLoss(c localstate.Consult) { s.e.consultStore.Store(&c) }
+func (s localState) Changed() <-chan struct{}        { return s.e.changed() }
+func (s localState) Explain(reason string)           { s.e.seedDelay.Store(&reason) }
+func (s localState) UseStore(store localstate.Store) { s.e.backupStore.Store(&store) }
+func (s localState) Standing() forming.Standing      { return s.e.standing() }
+func (s localState) Superseded() context.Context     { return s.e.rivalry.superseded }
+
+func (s localState) Inherit(g forming.Group, l forming.Lineage) {
+	if s.e.group() == g {
+		s.e.lineage.merge(g, l)
+	}
+}
+
+func (s localState) GiveWay(to forming.Standing) {
+	s.e.giveWay(forming.StopGroup, to, "the backup store")
+}
 
 func (s localState) Position() localstate.Position {
 	if v := s.e.member(); v != nil {

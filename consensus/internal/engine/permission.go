@@ -90,6 +90,8 @@ func (r *vettedRoster) Forwards() map[netip.AddrPort][]netip.AddrPort {
 	return config.Forwards(r.Roster)
 }
 
+func (r *vettedRoster) Rejoin(seed netip.AddrPort) { config.Rejoin(r.Roster, seed) }
+
 func (r *vettedRoster) Backoff() time.Duration { return config.Backoff(r.Roster) }
 
 func (r *vettedRoster) Peers() []config.Peer {

@@ -13,8 +13,16 @@ type strangerRoster interface{ Strangers() []config.Peer }
 
 // Strangers returns the living nodes in sight, by name, that belong to another cluster than this
 // one, although name and secret are the same: both were founded, perhaps because a node was
-// started alone at first. Two founded clusters never become one.
+// started alone at first. A cluster without directories gives way to the other one, or outlasts it.
 func (e *Engine) Strangers() (names []string) {
+	for _, p := range e.strangers() {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (e *Engine) strangers() []config.Peer {
 	g := e.founder.Genesis()
 	if g == nil {
 		return nil
@@ -23,20 +31,14 @@ func (e *Engine) Strangers() (names []string) {
 	if r, ok := e.cfg.Roster.(strangerRoster); ok {
 		seen = slices.Concat(seen, r.Strangers())
 	}
-	for _, p := range seen {
-		if p.Cluster != 0 && p.Cluster != own && !p.Dead && !p.Leaving {
-			names = append(names, p.Name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.DeleteFunc(seen, func(p config.Peer) bool { return p.Cluster == 0 || p.Cluster == own || p.Dead || p.Leaving })
 }
 
 // warnOfStrangers logs whom Strangers has, each time that these are others.
 func (e *Engine) warnOfStrangers(told []string) []string {
 	now := e.Strangers()
 	if len(now) > 0 && !slices.Equal(now, told) {
-		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and never join this one: check Join and Cluster, keep the data directories of both, and run 'clatter doctor'", "nodes", now)
+		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and stay apart unless the one that ranks lower has no data directories: check Join and Cluster, keep the data directories of both, and run 'clatter doctor'", "nodes", now)
 	}
 	return now
 }

@@ -1,6 +1,10 @@
 package protocol
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/clatter-go/clatter/internal/forming"
+)
 
 // LeaderHint names the leader as far as this node has heard. Only the leader itself knows for
 // certain, and a wrong hint costs a round trip.
@@ -9,14 +13,28 @@ type LeaderHint struct {
 		sync.Mutex // guards what follows and changed
 		term       uint64
 		leader     string
+		epoch      *uint64 // see Confine
 	}
 	changed chan struct{} // closed and replaced when the hint changes
 }
 
-// Learn records a hint, unless it is about an older term. Within a term the leader never changes.
+// Confine admits only hints about the group with that epoch, or about any if epoch is nil. A node with a
+// replica must not follow the higher terms of another group of its cluster, which may yet give way.
+func (p *LeaderHint) Confine(epoch *uint64) {
+	p.hint.Lock()
+	defer p.hint.Unlock()
+	if p.hint.epoch = epoch; epoch != nil && forming.EpochOf(p.hint.term) != *epoch {
+		p.hint.term, p.hint.leader = 0, ""
+	}
+}
+
+// Learn records a hint, unless it is about an older term or an excluded group. Within a term the leader never changes.
 func (p *LeaderHint) Learn(term uint64, leader string) {
 	p.hint.Lock()
 	defer p.hint.Unlock()
+	if p.hint.epoch != nil && forming.EpochOf(term) != *p.hint.epoch {
+		return
+	}
 	// Gossip, refusals and the own replica all bring hints, in any order; only the term tells
 	// which is newer.
 	if term < p.hint.term || term == p.hint.term && (leader == "" || leader == p.hint.leader) {

@@ -98,7 +98,7 @@ func (srv *Server) serveBulk(ctx context.Context, from transport.Peer, st *trans
 	}
 	id := p.Uvarint()
 	m, offer, err := readOffer(&p)
-	if err != nil || !v.admits(id, from) || m.GetFrom() != id || m.GetTo() != v.id {
+	if err != nil || !v.admits(id, from) || m.GetFrom() != id || m.GetTo() != v.id || !v.ofGroup(m.GetTerm()) {
 		return
 	}
 	offered := time.Now()

@@ -2,25 +2,22 @@ package voter
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/revival"
 	"github.com/clatter-go/clatter/internal/wal"
 )
 
-// A revived log continues beyond any index and term that the lost voters can have reached. Backups are
-// ordered by index, and leader hints by term.
-const (
-	revivalIndexGap = 1 << 30
-	revivalTermGap  = 1000
-)
+// revivalIndexGap puts a revived log beyond any index that the lost voters can have reached.
+const revivalIndexGap = 1 << 30
 
 // VoterSets returns the voters' Raft IDs: one set, or two during a joint change.
 func (v *Voter) VoterSets() [][]uint64 {
@@ -39,7 +36,7 @@ type Revived struct {
 }
 
 // PrepareRevival builds that snapshot for this node. It changes nothing.
-func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, reports []revival.Report) (_ *Revived, err error) {
+func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, reports []forming.Report) (_ *Revived, err error) {
 	defer machine.Contain("the restart of a cluster that has lost its majority", &err)
 	m := machine.New()
 	if from.State != nil {
@@ -47,10 +44,13 @@ func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, 
 			return nil, err
 		}
 	}
-	term, clusterVersion := m.Term(), m.Version()
+	if forming.EpochOf(m.Term()) >= from.Group.Epoch {
+		return nil, errors.New("the state is of a later group than any that is known; check that the claims in the backup store were not removed")
+	}
+	clusterVersion := m.Version()
 	var retired []uint64
 	for _, report := range reports {
-		term, clusterVersion = max(term, report.Term), max(clusterVersion, report.Version)
+		clusterVersion = max(clusterVersion, report.Version)
 		for _, p := range report.Members {
 			retired = append(retired, p.ID)
 		}
@@ -58,7 +58,7 @@ func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, 
 	if clusterVersion > srv.versions.Level {
 		return nil, command.UnsupportedVersion(uint64(clusterVersion))
 	}
-	r := &Revived{ID: bootstrap.RandomID(), index: max(m.Applied(), from.Index) + revivalIndexGap, term: term + revivalTermGap}
+	r := &Revived{ID: bootstrap.RandomID(), index: max(m.Applied(), from.Index) + revivalIndexGap, term: forming.FirstTerm(from.Group.Epoch)}
 	heir := command.Seat{ID: r.ID, Name: srv.cfg.Name, Zone: srv.cfg.Zone}
 	if err := m.Regroup(r.index, r.term, uint8(clusterVersion), time.Now().UnixNano(), heir, retired); err != nil {
 		return nil, err

@@ -318,7 +318,9 @@ func (srv *Server) serveRaft(ctx context.Context, from transport.Peer, st *trans
 			srv.cfg.Logger.Warn("consensus: a raft stream is ended: a message is not its sender's", "peer", from.Name, "type", m.GetType())
 			return
 		}
-		v.inbox.Put(m) // beyond the bound it is lost, and raft sends it again
+		if v.ofGroup(m.GetTerm()) {
+			v.inbox.Put(m) // beyond the bound it is lost, and raft sends it again
+		}
 	}
 }
 

@@ -98,6 +98,8 @@ type Voter struct {
 
 	unseeded atomic.Bool // see seed.go
 
+	epochOfGroup atomic.Pointer[uint64] // see ofGroup
+
 	mu      sync.RWMutex // guards machine: the applier writes, readers read
 	machine *machine.Machine
 
@@ -233,6 +235,9 @@ func (srv *Server) Open(s *bootstrap.Store, g *founding.Genesis, id bootstrap.Id
 // Start starts the goroutines. A panic in one of them ends the replica and never reaches the host
 // (P11).
 func (v *Voter) Start() {
+	if term := v.machine.Term(); term > 1 || v.genesis.Has(v.id) {
+		v.ofGroup(max(term, 1))
+	}
 	for _, part := range []func(context.Context){v.run, v.persister, v.applier, v.reader, v.marker, v.steer, v.upgrade, v.reclaimer} {
 		v.spawn(part)
 	}
@@ -268,6 +273,7 @@ func (v *Voter) Stop() error {
 	// For ever: whoever receives is a handler of the Transport, and writes to the log.
 	v.receiver.place <- struct{}{}
 	v.hub.end()
+	v.hint.Confine(nil)
 	return v.log.Close()
 }
 

@@ -1,6 +1,6 @@
 // Package archive takes a cluster's automatic backups, and restores one into a new cluster.
 //
-// A store has a folder for each cluster name. Each cluster that is bootstrapped under that name writes
+// A store has a folder for each cluster name. Each group that is bootstrapped or re-formed under that name writes
 // a claim with the next generation before it serves a call. The highest generation owns the folder.
 // File names include the cluster's identity, so no cluster overwrites the files of another.
 package archive
@@ -71,6 +71,8 @@ type state struct {
 	logged   time.Time
 	failedIn duty
 
+	predecessor, rival vigil // the claims of other groups
+
 	inherited string        // the predecessor's backup, which stands in until this cluster has written one
 	saveTime  time.Duration // of the last backup, on whichever node
 
@@ -88,7 +90,8 @@ func Start(cfg Config) *Archiver {
 	a := &Archiver{cfg: cfg, cancel: cancel, folder: newFolder(cfg.Store, cfg.Cluster, cfg.LeaveTimeout)}
 	a.wg.Go(func() { a.run(ctx) })
 	if cfg.Store != nil {
-		cfg.Replica.OnLoss(a.newestRemains)
+		cfg.Replica.UseStore(lossStore{a})
+		a.wg.Go(func() { a.standIn(ctx) })
 		a.wg.Go(func() { a.beat(ctx, func() bool { return cfg.Replica.Position().Leads }) })
 	}
 	return a
@@ -192,7 +195,7 @@ func (a *Archiver) run(ctx context.Context) {
 
 func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) error {
 	if d == seeding {
-		return a.seed(ctx, p.Cluster)
+		return a.seed(ctx)
 	}
 	c, err := a.survey(ctx, p.Cluster, d != watching)
 	switch {

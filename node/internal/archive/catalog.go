@@ -83,6 +83,12 @@ func (c catalog) latest(cluster uint64) (own, other owner) {
 	return own, other
 }
 
+// generation returns the highest one of any cluster, or 0.
+func (c catalog) generation() uint64 {
+	_, last := c.latest(0)
+	return last.generation
+}
+
 func (c catalog) claimedBy(o owner) bool {
 	return slices.ContainsFunc(c.claims, func(f file) bool { return f.owner == o })
 }

@@ -8,23 +8,26 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/textfile"
 )
 
 const (
-	heartbeat    = 5 * time.Second  // between two writes of a claim
-	claimSilence = 3 * heartbeat    // a claim that is seen not to change for so long is of a dead cluster
-	claimExpiry  = 10 * time.Minute // so is one whose time is this old; it allows for clock skew
-	maxClaim     = 4 << 10          // bytes
+	maxClaim   = 4 << 10 // bytes
+	maxMembers = 32      // addresses in a claim, which then stays below maxClaim
 )
 
-// claim is what a cluster tells its successor, and its leader the other nodes. The leader rewrites it at every heartbeat.
+var errDamagedClaim = errors.New("is damaged")
+
+// claim is what a group tells its successor, and its leader the other nodes. It is rewritten at every heartbeat.
+// Time comes from the writer's clock, so readers only check whether it has changed.
 type claim struct {
 	Time        time.Time   `json:"time"`
 	Leader      string      `json:"leader"`
@@ -36,6 +39,29 @@ type claim struct {
 
 	Key      string        `json:"key_check,omitempty"` // the secretCheck of the key that encrypts
 	SaveTime time.Duration `json:"save_ns,omitempty"`   // of the last backup
+
+	Members []string      `json:"members,omitempty"`  // advertised addresses of the voters and standbys
+	Lease   time.Duration `json:"lease_ns,omitempty"` // the longest in use
+	descent
+}
+
+// descent is the part of a claim that names its group. Earlier releases leave it out.
+type descent struct {
+	Epoch     uint64        `json:"epoch,omitempty,string"`
+	Origin    uint64        `json:"origin,omitempty,string"`
+	Continues uint64        `json:"continues,omitempty,string"`
+	Age       time.Duration `json:"age_ns,omitempty"`
+}
+
+func (c claim) group(o owner) forming.Group { return forming.Group{Cluster: o.cluster, Epoch: c.Epoch} }
+
+func (c claim) lineage(o owner) forming.Lineage {
+	return forming.Lineage{Origin: c.Origin, Generation: o.generation, Continues: c.Continues, Claimed: true, Age: c.Age}
+}
+
+func (c claim) describing(g forming.Group, l forming.Lineage) claim {
+	c.descent = descent{Epoch: g.Epoch, Origin: l.Origin, Continues: l.Continues, Age: l.Age}
+	return c
 }
 
 // secretCheck tells apart clusters of one name, such as staging and production.
@@ -55,6 +81,16 @@ func (a *Archiver) writeClaim(ctx context.Context, o owner, c claim) error {
 		c.Key = secretCheck(a.cfg.Keys[0], o)
 	}
 	c.SaveTime = cmp.Or(a.known().saveTime, c.SaveTime)
+	c.Members, c.Lease = a.members()
+	return a.putClaim(ctx, o, c)
+}
+
+func (a *Archiver) members() ([]string, time.Duration) {
+	addrs, lease := a.cfg.Replica.Members()
+	return addrs[:min(len(addrs), maxMembers)], lease
+}
+
+func (a *Archiver) putClaim(ctx context.Context, o owner, c claim) error {
 	data, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -69,18 +105,28 @@ func (a *Archiver) readClaim(ctx context.Context, o owner) (c claim, err error) 
 	}
 	text, err := textfile.Decode(data.Bytes())
 	if err != nil || json.Unmarshal([]byte(textfile.Trim(text)), &c) != nil || c.Time.IsZero() {
-		return c, fmt.Errorf("%s is damaged: check that no other cluster uses the store, and then move that file away", a.folder.path(o.claimName()))
+		return claim{}, fmt.Errorf("%s %w: check that no other cluster uses the store, and then move that file away", a.folder.path(o.claimName()), errDamagedClaim)
 	}
 	return c, nil
 }
 
-// renewClaim writes the claim of a cluster that owns the folder.
+// ownClaim describes this node's replica.
+func (a *Archiver) ownClaim() claim {
+	p, s, self := a.cfg.Replica.Position(), a.known(), a.cfg.Replica.Standing()
+	c := claim{Incarnation: max(s.reserved, command.IncarnationOf(p.Rev)), Revision: p.Rev, Backup: cmp.Or(s.newest.name, s.inherited)}
+	c.Members, c.Lease = a.members()
+	return c.describing(self.Group, self.Lineage)
+}
+
+// renewClaim writes the claim of a group that owns the folder.
 func (a *Archiver) renewClaim(ctx context.Context, stopped bool) error {
-	p, s := a.cfg.Replica.Position(), a.known()
-	if s.owner == (owner{}) || p.Cluster != s.owner.cluster {
+	o := a.known().owner
+	if o == (owner{}) || a.cfg.Replica.Position().Cluster != o.cluster {
 		return nil
 	}
-	return a.writeClaim(ctx, s.owner, claim{Incarnation: max(s.reserved, command.IncarnationOf(p.Rev)), Revision: p.Rev, Backup: cmp.Or(s.newest.name, s.inherited), Stopped: stopped})
+	c := a.ownClaim()
+	c.Stopped = stopped
+	return a.writeClaim(ctx, o, c)
 }
 
 // followClaim learns from the leader's claim how long a backup takes, and compares the keys.
@@ -102,18 +148,4 @@ func (a *Archiver) followClaim(ctx context.Context, c catalog) error {
 		return fmt.Errorf("the leader %s encrypts its backups with a key that this node lacks: %s", display.Name(leaders.Leader), advice)
 	}
 	return nil
-}
-
-// beat renews the claim at every heartbeat for which active is true, until ctx ends.
-func (a *Archiver) beat(ctx context.Context, active func() bool) {
-	for took := time.Duration(0); sleep(ctx, max(heartbeat-took, poll), nil); {
-		began := time.Now()
-		if active() {
-			// One write that hangs is soon repeated, but a store that is always slow gets more time.
-			attempt, cancel := context.WithTimeout(ctx, heartbeat+2*took)
-			_ = a.renewClaim(attempt, false) // the next backup reports a store that fails
-			cancel()
-		}
-		took = time.Since(began)
-	}
 }

@@ -1,60 +1,55 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-// newestRemains is the localstate.Consult of the store. It claims the incarnation that follows.
-func (a *Archiver) newestRemains(ctx context.Context, r localstate.Remains) (localstate.Remains, error) {
-	c, err := a.folder.list(ctx)
-	if err != nil {
+// lossStore is the localstate.Store of an Archiver.
+type lossStore struct{ a *Archiver }
+
+func (s lossStore) LastClaim(ctx context.Context) (forming.Claim, error) {
+	p, err := s.a.lookAtPredecessor(ctx, forming.Group{})
+	if newest := p.newest(); newest.cluster == s.a.cfg.Replica.Standing().Group.Cluster {
+		p.evidence.Index = newest.index
+	}
+	return p.evidence, err
+}
+
+func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore bool) (localstate.Remains, error) {
+	a := s.a
+	p, err := a.lookAtPredecessor(ctx, forming.Group{})
+	if err == nil {
+		_, err = forming.Decide(forming.Evidence{Claim: &p.evidence})
+	}
+	if err != nil || r.State == nil && !fromStore { // a group without a state restores one as a new cluster does
 		return r, err
 	}
-	own, other := c.latest(r.Cluster)
-	switch {
-	case own.generation == 0:
-		return r, nil
-	case other.generation >= own.generation:
-		return r, errConflict
+	if own, other := p.latest(r.Group.Cluster); other.generation > 0 && other.generation >= own.generation {
+		return r, fmt.Errorf("%w (%s)", errConflict, a.folder.path(other.String()))
 	}
-	var last claim
-	if slices.ContainsFunc(c.claims, func(f file) bool { return f.owner == own }) {
-		if last, err = a.readClaim(ctx, own); err != nil {
-			return r, err
-		}
-	}
-	if wait := min(claimSilence-time.Since(last.Time), claimSilence); wait > 0 && !last.Stopped {
-		sleep(ctx, wait, nil)
-		if again, err := a.readClaim(ctx, own); err != nil {
-			return r, err
-		} else if !again.Time.Equal(last.Time) {
-			return r, fmt.Errorf("%s still writes to the backup store as the leader; check the network", display.Quote(again.Leader))
-		}
-	}
-	if c, err = a.folder.list(ctx); err != nil {
-		return r, err
-	}
-	if newest := c.newest(); newest.owner == own && newest.index > r.Index || r.State == nil && last.Backup > newest.name {
-		m, f, err := a.loadNewest(ctx, c, last)
+	if fromStore {
+		m, f, err := a.loadNewest(ctx, p.catalog, p.claim)
 		if err != nil {
 			return r, err
 		}
-		if f.owner == own && f.index > r.Index {
+		if f.cluster == r.Group.Cluster && f.index > r.Index {
 			r.State, r.Source, r.Current, r.Incarnation = m.Encode(), a.folder.path(f.name), f.taken, m.Incarnation
 		}
-		r.Index = max(r.Index, newest.index)
+		r.Index = max(r.Index, p.newest().index)
 	}
 	if r.State == nil {
 		return r, nil
 	}
-	r.Incarnation = max(r.Incarnation, last.Incarnation)
-	last.Incarnation, last.Stopped = max(r.Incarnation+1, machine.IncarnationAt(time.Now().UnixNano())), false
-	return r, a.writeClaim(ctx, own, last)
+	r.Incarnation = max(r.Incarnation, p.claim.Incarnation)
+	r.Lineage.Origin, r.Lineage.Age = cmp.Or(p.claim.Origin, r.Lineage.Origin, r.Group.Cluster), max(r.Lineage.Age, p.claim.Age)
+	next := claim{Incarnation: max(r.Incarnation+1, machine.IncarnationAt(time.Now().UnixNano())), Backup: p.claim.Backup}
+	r.Lineage, err = a.takeOver(ctx, p.catalog, r.Group, r.Lineage, next)
+	return r, err
 }

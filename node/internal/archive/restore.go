@@ -10,12 +10,13 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 // seed gives a new cluster its first state.
-func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
+func (a *Archiver) seed(ctx context.Context) error {
 	if a.cfg.Store == nil {
 		now := time.Now().UnixNano()
 		if machine.IncarnationAt(now) == 0 {
@@ -27,20 +28,18 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	if a.known().err == nil {
 		a.cfg.Replica.Explain("reading the backup store")
 	}
-	c, previous, err := a.awaitPredecessor(ctx, cluster)
+	group := a.cfg.Replica.Standing().Group
+	p, err := a.awaitPredecessor(ctx, group)
 	if err != nil {
 		return err
 	}
-	stopped := time.Now()
-	if !previous.Stopped && !previous.Time.IsZero() {
-		stopped = stopped.Add(heartbeat - claimSilence)
+	previous, stopped := p.claim, time.Now()
+	if p.evidence.Held {
+		stopped = stopped.Add(forming.Heartbeat - p.evidence.Silent)
 	}
-	m, from, err := a.loadNewest(ctx, c, previous)
+	m, from, err := a.loadNewest(ctx, p.catalog, previous)
 	if err != nil {
 		return err
-	}
-	if age := time.Since(cmp.Or(previous.Time, from.taken)); age >= claimExpiry {
-		stopped = time.Now().Add(claimExpiry - age - maxHolderWait) // the rest of its age may be clock skew
 	}
 	to := machine.Destination{Version: max(a.cfg.Replica.SeedVersion(ctx), m.Version())}
 	if !a.awaitHolders(ctx, m, to, stopped) {
@@ -50,9 +49,24 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	// The restore begins the incarnation after the backup's. The claim records that before any number is issued.
 	next := max(max(m.Incarnation, previous.Incarnation)+1, machine.IncarnationAt(time.Now().UnixNano()))
 	m.Incarnation = next - 1
-	if err := a.takeOver(ctx, c, cluster, next, from); err != nil {
+	if at := a.cfg.Replica.Position(); !at.Leads || !at.Unseeded {
+		return errors.New("the leader changed during the restore")
+	}
+	// Loading and waiting take time, in which a predecessor that was only cut off may have come back.
+	if again, err := a.lookAtPredecessor(ctx, group); err != nil {
+		return err
+	} else if _, err := forming.Decide(forming.Evidence{Claim: &again.evidence}); err != nil {
 		return err
 	}
+	lineage := forming.Lineage{Origin: group.Cluster + group.Epoch}
+	if from.name != "" {
+		lineage = forming.Lineage{Origin: cmp.Or(previous.Origin, from.cluster), Continues: cmp.Or(p.evidence.Group.Cluster, from.cluster), Age: previous.Age}
+	}
+	if lineage, err = a.takeOver(ctx, p.catalog, group, lineage, claim{Incarnation: next, Backup: from.name}); err != nil {
+		return err
+	}
+	a.cfg.Replica.Inherit(group, lineage)
+	a.update(func(s *state) { s.newest = from })
 	rev := m.Rev()
 	to.Elapsed = time.Since(stopped)
 	if err := a.restore(ctx, m, to); err != nil {
@@ -62,16 +76,13 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	return nil
 }
 
-// maxHolderWait is the longest lease that delays a whole cluster. It covers a TTL of one minute.
-const maxHolderWait = 70 * time.Second
-
-// awaitHolders waits until the leases in m have run out, up to maxHolderWait, and reports whether ctx is
+// awaitHolders waits until the leases in m have run out, up to forming.MaxLease, and reports whether ctx is
 // still alive. The holders may have outlived the voters, and may have taken further locks after the backup.
 // A lock delay keeps only its own name taken. A cluster that is too old for that waits for the short
 // lock delays too.
 func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to machine.Destination, stopped time.Time) bool {
 	leases := m.HolderLeases(!to.KeepsDelays())
-	short, _ := slices.BinarySearch(leases, maxHolderWait+1)
+	short, _ := slices.BinarySearch(leases, forming.MaxLease+1)
 	if short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
 		a.cfg.Logger.Warn("backups: locks with long leases are freed early, unless they have a lock delay and the cluster has version 4; only fencing protects against holders that still run",
 			"longest_lease", slices.Max(leases))
@@ -93,48 +104,6 @@ func (a *Archiver) restore(ctx context.Context, m *machine.Machine, to machine.D
 		return err
 	}
 	return a.cfg.Replica.Seed(ctx, encoded)
-}
-
-// awaitPredecessor returns the catalog and the last claim of the cluster that has used the folder
-// before, once that has stopped. The claim is zero if there is none.
-func (a *Archiver) awaitPredecessor(ctx context.Context, cluster uint64) (catalog, claim, error) {
-	var first claim
-	var silence time.Duration
-	for looked := time.Now(); ; {
-		c, err := a.folder.list(ctx)
-		i := slices.IndexFunc(c.claims, func(f file) bool { return f.cluster != cluster })
-		if err != nil || i < 0 {
-			return c, claim{}, err
-		}
-		// While the store hangs, the other cluster cannot write either, so that time counts only in part.
-		silence, looked = silence+min(time.Since(looked), heartbeat), time.Now()
-		o := c.claims[i].owner
-		last, err := a.readClaim(ctx, o)
-		switch {
-		case err != nil:
-			return c, last, err
-		case !a.cfg.AllowOtherSecret && !anyMatches(a.cfg.Secrets(), o, last.Secret):
-			return c, last, fmt.Errorf("the backups in %s are of a cluster with another secret: check the secret, and give each cluster its own Cluster name or store; "+
-				"to restore them anyway, set Backups.AllowOtherSecret (--backup-allow-other-secret)", a.folder.path(""))
-		case last.Stopped || time.Since(last.Time) > claimExpiry || last.Time.Equal(first.Time) && silence >= claimSilence:
-			c, err = a.folder.list(ctx) // the claim may name a backup that is newer than the first list
-			if _, now := c.latest(cluster); err == nil && now != o && c.claimedBy(now) {
-				err = errRace
-			}
-			return c, last, err
-		case first.Time.IsZero():
-			if first, silence, looked = last, 0, time.Now(); a.known().err == nil {
-				a.cfg.Replica.Explain("checking that the previous cluster has stopped")
-				a.cfg.Logger.Info("backups: the previous cluster left no final backup; checking that it has stopped", "wait", claimSilence)
-			}
-		case !last.Time.Equal(first.Time):
-			return c, last, fmt.Errorf("a running cluster with the leader %s writes its backups to %s: check Join and the network if this node should be part of it; "+
-				"otherwise give each cluster its own Cluster name or store", display.Quote(last.Leader), a.folder.path(""))
-		}
-		if !sleep(ctx, poll, nil) {
-			return c, last, ctx.Err()
-		}
-	}
 }
 
 // loadNewest returns the state to restore, and its file. That is zero if the store has never had a backup.
@@ -187,30 +156,6 @@ func (a *Archiver) load(ctx context.Context, f file) (m *machine.Machine, err er
 		a.cfg.Logger.Warn("backups: a key is set, but the backup to restore is not encrypted", "backup", a.folder.path(f.name))
 	}
 	return m, nil
-}
-
-var errRace = errors.New("another cluster of the same name has written to the backup store during the restore")
-
-// takeOver claims the next generation. Each cluster writes its claim before it looks for those of
-// others, so of two that start together at most one succeeds.
-func (a *Archiver) takeOver(ctx context.Context, before catalog, cluster, incarnation uint64, from file) error {
-	if p := a.cfg.Replica.Position(); !p.Leads || !p.Unseeded {
-		return errors.New("the leader changed during the restore")
-	}
-	own, other := before.latest(cluster)
-	own = owner{generation: max(own.generation, other.generation+1), cluster: cluster}
-	if err := a.writeClaim(ctx, own, claim{Incarnation: incarnation, Backup: from.name}); err != nil {
-		return err
-	}
-	after, err := a.folder.list(ctx)
-	if err != nil {
-		return err
-	}
-	if _, other = after.latest(cluster); other.generation >= own.generation || after.newest().name != before.newest().name {
-		return errors.Join(errRace, a.folder.delete(ctx, own.claimName()))
-	}
-	a.update(func(s *state) { s.owner, s.reserved, s.newest = own, incarnation, from })
-	return nil
 }
 
 // logRestore says what was restored, and how much is lost.

@@ -15,36 +15,6 @@ import (
 	"github.com/clatter-go/clatter/node/backup"
 )
 
-var errConflict = errors.New("another cluster of the same name owns the backup store")
-
-// survey lists the folder, and checks that it belongs to this cluster. With mayClaim, an empty one does.
-func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (catalog, error) {
-	c, err := a.folder.list(ctx)
-	if err != nil {
-		return c, err
-	}
-	own, other := c.latest(cluster)
-	switch {
-	case other.generation > 0 && other.generation >= own.generation:
-		own = owner{}
-		err = fmt.Errorf("%w (%s): give each cluster its own Cluster name or store; if the other one is gone for good, move its files away", errConflict, a.folder.path(other.String()))
-	case own.generation > 0:
-	case mayClaim:
-		own = owner{generation: 1, cluster: cluster}
-	case time.Since(a.known().since) > callTimeout:
-		err = errors.New("the backup store has no files of this cluster: check that all voters and standbys share one store, and read the leader's log")
-	}
-	a.update(func(s *state) {
-		s.owner, s.newest = own, file{}
-		if i := slices.IndexFunc(c.backups, func(f file) bool { return f.cluster == cluster }); i >= 0 {
-			s.newest = c.backups[i]
-		} else {
-			s.inherited = cmp.Or(s.inherited, c.newest().name)
-		}
-	})
-	return c, err
-}
-
 // encode returns the replica's state as a compressed and, with a key, encrypted file. It is built in
 // memory so that a slow store does not make the replica keep old versions of its records.
 func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *blocks, index uint64, err error) {
@@ -200,7 +170,7 @@ func (a *Archiver) saveFinal(ctx context.Context, cluster uint64, complete bool)
 	_, err := a.survey(ctx, cluster, true)
 	switch {
 	case errors.Is(err, errConflict):
-		return saved{}, a.saveAside(ctx, cluster, err)
+		return saved{}, a.saveAside(ctx, err)
 	case err != nil:
 		return saved{}, err
 	case complete:
@@ -209,16 +179,11 @@ func (a *Archiver) saveFinal(ctx context.Context, cluster uint64, complete bool)
 	return a.rescue(ctx)
 }
 
-// saveAside keeps the last state of a cluster that does not own the folder, under a name that is
-// never restored or deleted automatically.
-func (a *Archiver) saveAside(ctx context.Context, cluster uint64, conflict error) error {
-	data, index, err := a.encode(ctx, time.Now())
+// saveAside is SaveAside as the final backup. It returns conflict if that has succeeded.
+func (a *Archiver) saveAside(ctx context.Context, conflict error) error {
+	name, err := a.SaveAside(ctx)
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("conflict-%016x-%d-%s.backup", cluster, index, a.cfg.Node)
-	if err := a.folder.putAndCompare(ctx, name, data); err != nil {
-		return err
-	}
-	return fmt.Errorf("the state was saved as %s, which is not restored automatically: %w", a.folder.path(name), conflict)
+	return fmt.Errorf("the state was saved as %s, which is not restored automatically: %w", name, conflict)
 }

@@ -1,0 +1,192 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// Two nodes meet by exchanging their forming.Standing. Members use methodMeet, and any other node is
+// called at its address. An empty request only asks. Earlier releases answer neither.
+const methodMeet = "group/meet"
+
+// rivalry is what a node remembers about meetings with other groups.
+type rivalry struct {
+	superseded context.Context // see localstate.Replica.Superseded
+	supersede  context.CancelCauseFunc
+	verdict    atomic.Uint32 // the forming.Verdict by which this node stops
+
+	lastLed atomic.Pointer[time.Time]     // when it last had a leader of its own group, or else joined
+	beaten  atomic.Pointer[forming.Group] // the last group that this node has made give way
+}
+
+// leaderless records whether the node has a leader now, and returns for how long it has had none.
+func (r *rivalry) leaderless(led bool) time.Duration {
+	if led || r.lastLed.Load() == nil {
+		r.lastLed.Store(new(time.Now()))
+	}
+	if led {
+		return 0
+	}
+	return max(time.Since(*r.lastLed.Load()), time.Nanosecond)
+}
+
+// readStanding decodes a standing. Only a node that may vote can speak for a group.
+func (e *Engine) readStanding(who transport.Identity, b []byte) (s forming.Standing, err error) {
+	err = wire.Unmarshal(b, &s)
+	s.Name, s.MayVote = who.Name, s.MayVote && (e.cfg.Access == nil || e.cfg.Access.Allows(who, permit.Vote))
+	return s, err
+}
+
+func (e *Engine) answerMember(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	who, _ := transport.IdentityOf(ctx)
+	return e.answerMeeting(who, req), nil
+}
+
+func (e *Engine) answerMeeting(who transport.Identity, req []byte) []byte {
+	own := e.standing()
+	if other, err := e.readStanding(who, req); err == nil {
+		e.met(own, other, false)
+	}
+	b, _ := wire.Marshal(&own) // it has only plain fields
+	return b
+}
+
+// meetAt meets the node at an address, and returns its standing.
+func (e *Engine) meetAt(ctx context.Context, addr netip.AddrPort) (forming.Standing, error) {
+	own := e.standing()
+	req, _ := wire.Marshal(&own)
+	who, b, err := e.cfg.Transport.CallAt(ctx, addr, req)
+	if err != nil {
+		return forming.Standing{}, err
+	}
+	other, err := e.readStanding(who, b)
+	if err == nil {
+		e.met(own, other, true)
+	}
+	return other, err
+}
+
+// meetMember meets a node of this cluster, and reports whether that knew the lineage of the same group.
+func (e *Engine) meetMember(ctx context.Context, name string) bool {
+	ctx, cancel := e.requestContext(ctx)
+	defer cancel()
+	own := e.standing()
+	req, _ := wire.Marshal(&own)
+	var who transport.Identity
+	b, err := e.cfg.Transport.CallIf(ctx, name, methodMeet, req, func(ctx context.Context, _ transport.Peer) error {
+		who, _ = transport.IdentityOf(ctx)
+		return nil
+	})
+	if err != nil {
+		return false
+	}
+	other, err := e.readStanding(who, b)
+	if err == nil {
+		e.met(own, other, true)
+	}
+	return err == nil && other.Group == own.Group && other.Lineage.Known()
+}
+
+// Ask implements localstate.Replica.
+func (s localState) Ask(ctx context.Context, addrs []string) []forming.Standing {
+	ctx, cancel := s.e.requestContext(ctx)
+	defer cancel()
+	all := make([]forming.Standing, len(addrs))
+	var wg sync.WaitGroup
+	for i, text := range addrs {
+		wg.Go(func() {
+			if addr, err := netip.ParseAddrPort(text); err == nil {
+				if who, b, err := s.e.cfg.Transport.CallAt(ctx, addr, nil); err == nil {
+					all[i], _ = s.e.readStanding(who, b)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(all, func(s forming.Standing) bool { return !s.MayVote })
+}
+
+// met acts on an exchange of standings. It does not block.
+func (e *Engine) met(own, other forming.Standing, asked bool) {
+	switch {
+	case !other.MayVote || e.cfg.ReviveAfter == 0:
+		return
+	case own.Group.Cluster == 0 && other.HasState:
+		e.founder.Called(other.Name)
+	case own.Group == other.Group && own.Group == e.group():
+		e.lineage.merge(own.Group, other.Lineage)
+	}
+	if forming.Meet(other, own, !asked) == forming.StopGroup {
+		e.rivalry.beaten.Store(&other.Group)
+	}
+	verdict := forming.Meet(own, other, asked)
+	if beaten := e.rivalry.beaten.Load(); verdict == forming.StopGroup && beaten != nil && *beaten == other.Group {
+		return // the news has not reached all of its nodes yet
+	}
+	if verdict == forming.Rejoin {
+		e.background(func() { e.rejoin(own.Group) })
+	} else if verdict != forming.Stay {
+		e.giveWay(verdict, other, display.Name(other.Name))
+	}
+}
+
+// rejoin drops this node's replica of a group that has been re-formed without it.
+func (e *Engine) rejoin(lost forming.Group) {
+	if v := e.replica(); v != nil && e.group() == lost && !e.departure.active() {
+		if err := e.retire(e.ctx, v); err != nil {
+			e.fail(fmt.Errorf("replace the Raft ID of a lost group: %w", err))
+		}
+	}
+}
+
+// giveWay stops this node for good, and with forming.StopGroup tells the others. witness has shown it the
+// other group. It does not block.
+func (e *Engine) giveWay(verdict forming.Verdict, other forming.Standing, witness string) {
+	own := e.standing()
+	if !e.rivalry.verdict.CompareAndSwap(uint32(forming.Stay), uint32(verdict)) {
+		return
+	}
+	cause := fmt.Errorf("%w: %s; restart this node, so that it joins that cluster", outcome.ErrSuperseded, whySuperseded(own, other, witness))
+	e.background(func() {
+		e.cfg.Logger.Error("consensus: this node stops, because another cluster has taken the place of its own", "node", e.cfg.Name, "err", cause)
+		e.founder.Withdraw()
+		if v := e.replica(); v != nil {
+			v.Seal()
+		}
+		var wg sync.WaitGroup
+		for _, p := range e.cfg.Roster.Peers() {
+			if verdict == forming.StopGroup && !p.Dead && !p.Leaving {
+				wg.Go(func() { e.meetMember(e.ctx, p.Name) })
+			}
+		}
+		wg.Wait()
+		e.rivalry.supersede(cause)
+	})
+}
+
+func whySuperseded(own, other forming.Standing, witness string) string {
+	switch {
+	case own.Group == other.Group:
+		return witness + " has found that this cluster must give way to another one"
+	case own.Unseeded:
+		return "this cluster has no state yet, and " + witness + " belongs to another one"
+	case !own.Serves():
+		return "this node has no leader, and " + witness + " knows of another cluster of the same name"
+	case own.Lineage.Origin == other.Lineage.Origin:
+		return fmt.Sprintf("according to %s, generation %d continues this cluster, which has generation %d", witness, other.Lineage.Generation, own.Lineage.Generation)
+	}
+	return fmt.Sprintf("according to %s, another cluster of the same name has a history of %v, and this one of %v",
+		witness, other.Lineage.Age.Round(time.Second), own.Lineage.Age.Round(time.Second))
+}

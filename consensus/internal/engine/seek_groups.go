@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/forming"
+)
+
+const (
+	meetEvery = time.Second // between two looks for other groups in gossip
+
+	// A replica that the seeds do not name calls them this often while they may be about to bootstrap.
+	// Config.CallWindow allows for that, and for noticing that the leader is gone.
+	callEvery = 200 * time.Millisecond
+
+	// askSeedEvery is the time between two calls of a seed that is no member.
+	// They find a cluster that gossip cannot show, because its nodes have the names of members.
+	askSeedEvery = 10 * time.Second
+
+	maxMeetings = 16 // under way at a time
+)
+
+// groupSeeker brings a node into contact with other groups, and with new nodes that would start one.
+// It belongs to one goroutine.
+type groupSeeker struct {
+	e        *Engine
+	meetings sync.WaitGroup
+	places   chan struct{} // one for each meeting under way
+
+	learnedIn           uint64 // the term in which the leader has told the lineage
+	lookedAt, seedAskAt time.Time
+
+	mu       sync.Mutex                   // guards answered
+	answered map[netip.AddrPort]time.Time // when an address last answered; it is left alone for meetEvery
+}
+
+// seekOtherGroups runs from when the node has a cluster until ctx ends.
+func (e *Engine) seekOtherGroups(ctx context.Context) {
+	s := &groupSeeker{e: e, places: make(chan struct{}, maxMeetings), answered: map[netip.AddrPort]time.Time{}}
+	defer s.meetings.Wait()
+	joined := time.Now()
+	for wait := callEvery; mailbox.Sleep(ctx, wait+config.Backoff(e.cfg.Roster)) == nil; {
+		if g := e.group(); g.Epoch == 0 && !e.storeDecidesLineage() {
+			e.lineage.merge(g, forming.Lineage{Origin: g.Cluster, Generation: 1, Age: time.Since(joined)})
+		}
+		own, seeds := e.standing(), e.cfg.Roster.Seeds()
+		if time.Since(s.lookedAt) >= meetEvery {
+			s.lookedAt = time.Now()
+			s.learnLineage(ctx, own)
+			s.meetRivals(ctx, own, seeds)
+		}
+		wait = meetEvery
+		if own.HasState && !own.Durable && len(seeds) > 0 && !slices.Contains(seeds, e.cfg.Transport.Self().Addr) {
+			s.callSeeds(ctx, own, seeds)
+			wait = callEvery
+		}
+	}
+}
+
+// learnLineage has a replica ask each new leader. The leader learns from the question too.
+func (s *groupSeeker) learnLineage(ctx context.Context, own forming.Standing) {
+	term, leader, _ := s.e.hint.Read()
+	if own.Serves() && !own.Leads && leader != "" && term != s.learnedIn && s.e.meetMember(ctx, leader) {
+		s.learnedIn = term
+	}
+}
+
+// meetRivals meets one node that may belong to another group, and now and then a seed that is no member.
+// Only replicas and stranded nodes do, because no other meeting can have a consequence.
+func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
+	if !own.HasState && !own.Unseeded && own.Leaderless < forming.Stranded {
+		return
+	}
+	peers := s.e.cfg.Roster.Peers()
+	var replicas, others []netip.AddrPort
+	for _, p := range s.e.strangers() {
+		if p.Spoken {
+			replicas = append(replicas, p.Addr)
+		} else if !p.NonVoter {
+			others = append(others, p.Addr)
+		}
+	}
+	for _, p := range peers {
+		if p.Leader && !p.Dead && p.Cluster == own.Group.Cluster && forming.EpochOf(p.Term) != own.Group.Epoch {
+			replicas = append(replicas, p.Addr)
+		}
+	}
+	due := time.Since(s.seedAskAt) >= askSeedEvery
+	if !own.Durable || due { // two clusters with directories stay side by side for good
+		s.meetSome(ctx, replicas, 1)
+	}
+	if due {
+		s.seedAskAt = time.Now()
+		s.meetSome(ctx, others, 1) // it may have become a replica since gossip told of it
+		if !own.Durable {
+			s.meetSome(ctx, slices.DeleteFunc(slices.Clone(seeds), func(seed netip.AddrPort) bool {
+				return seed == s.e.cfg.Transport.Self().Addr || slices.ContainsFunc(peers, func(p config.Peer) bool { return p.Addr == seed && !p.Dead })
+			}), 1)
+		}
+	}
+}
+
+// callSeeds lets nodes that have restarted at the seed addresses know that their cluster still exists.
+// They cannot find this node themselves. The leader calls while no seed is a member, and every replica
+// while there is no leader, since gossip takes seconds to notice a crash.
+func (s *groupSeeker) callSeeds(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
+	count := 3
+	if own.Leaderless == 0 {
+		if count = 1; !own.Leads || slices.ContainsFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool {
+			return !p.Dead && !p.Leaving && p.Cluster != 0 && slices.Contains(seeds, p.Addr)
+		}) {
+			return
+		}
+	}
+	if own.Leaderless == 0 || own.Leaderless > meetEvery { // otherwise the seed may have crashed since it answered
+		s.mu.Lock()
+		seeds = slices.DeleteFunc(slices.Clone(seeds), func(seed netip.AddrPort) bool { return time.Since(s.answered[seed]) < meetEvery })
+		s.mu.Unlock()
+	}
+	s.meetSome(ctx, seeds, count)
+}
+
+// meetSome starts meetings with count of the addresses, chosen at random.
+func (s *groupSeeker) meetSome(ctx context.Context, addrs []netip.AddrPort, count int) {
+	for _, i := range rand.Perm(len(addrs))[:min(count, len(addrs))] {
+		select {
+		case s.places <- struct{}{}:
+			s.meetings.Go(func() {
+				s.meet(ctx, addrs[i])
+				<-s.places
+			})
+		default:
+		}
+	}
+}
+
+func (s *groupSeeker) meet(ctx context.Context, addr netip.AddrPort) {
+	limited, cancel := s.e.requestContext(ctx)
+	defer cancel()
+	other, err := s.e.meetAt(limited, addr)
+	if err != nil || slices.ContainsFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool { return p.Addr == addr && p.Leaving && other.Group.Cluster != 0 }) {
+		return // a node that leaves may be replaced at any moment
+	}
+	s.mu.Lock()
+	repeated := time.Since(s.answered[addr]) < meetEvery
+	for at, when := range s.answered {
+		if time.Since(when) >= meetEvery {
+			delete(s.answered, at)
+		}
+	}
+	s.answered[addr] = time.Now()
+	s.mu.Unlock()
+	if other.Group.Cluster == 0 && !repeated {
+		config.Rejoin(s.e.cfg.Roster, addr)
+	}
+}

@@ -1,0 +1,99 @@
+package engine
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/forming"
+)
+
+// lineage is what a node knows about where the state of its group comes from. It learns that from the
+// store or from its leader, unless it has started the group itself.
+type lineage struct {
+	mu    sync.Mutex // guards what follows
+	group forming.Group
+	known forming.Lineage
+	at    time.Time // when known.Age was current
+}
+
+// of returns the lineage of g, which is zero unless g is the last group that merge was given.
+func (l *lineage) of(g forming.Group) forming.Lineage {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.current(g)
+}
+
+func (l *lineage) current(g forming.Group) forming.Lineage {
+	if l.group != g || l.at.IsZero() {
+		return forming.Lineage{}
+	}
+	known := l.known
+	known.Age += time.Since(l.at)
+	return known
+}
+
+func (l *lineage) merge(g forming.Group, news forming.Lineage) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if news.Known() {
+		l.group, l.known, l.at = g, l.current(g).Merge(news), time.Now()
+	}
+}
+
+// storeDecidesLineage reports whether the cluster got its first state from a backup store.
+func (e *Engine) storeDecidesLineage() bool {
+	return e.founder.Genesis().Seeded && e.backupStore.Load() != nil
+}
+
+// group returns the group of this node's replica or, without one, of its leader.
+func (e *Engine) group() forming.Group {
+	g := forming.Group{Cluster: e.client.Genesis()}
+	if v := e.replica(); v != nil {
+		if epoch, bound := v.Epoch(); bound {
+			g.Epoch = epoch
+			return g
+		}
+	}
+	term, _, _ := e.hint.Read()
+	g.Epoch = forming.EpochOf(term)
+	return g
+}
+
+// standing describes this node and its group.
+func (e *Engine) standing() forming.Standing {
+	s := forming.Standing{Name: e.cfg.Name, Group: e.group(), MayVote: !e.cfg.NonVoter}
+	if s.Group.Cluster == 0 {
+		return s
+	}
+	s.Lineage = e.lineage.of(s.Group)
+	s.Durable = e.cfg.Dir != "" || slices.ContainsFunc(e.voterSeats(), func(seat command.Seat) bool { return seat.Durable })
+	led := e.driver.Linked()
+	if v := e.member(); v != nil {
+		p := v.Position()
+		s.HasState, s.Unseeded, s.Leads, led = !p.Unseeded, p.Unseeded, p.Leads, !p.Leaderless
+	}
+	s.Leaderless = e.rivalry.leaderless(led)
+	if verdict := forming.Verdict(e.rivalry.verdict.Load()); verdict != forming.Stay {
+		s.Superseded = verdict == forming.StopGroup
+		s.MayVote = s.MayVote && s.Superseded // a node that stops alone speaks for no group
+	}
+	return s
+}
+
+// Members implements localstate.Replica.
+func (s localState) Members() (addrs []string, lease time.Duration) {
+	e := s.e
+	at := map[uint64]netip.AddrPort{e.founder.Identity().RaftID: e.cfg.Transport.Self().Addr}
+	for _, p := range e.cfg.Roster.Peers() {
+		at[p.RaftID] = p.Addr
+	}
+	for _, seat := range e.knownSeats() {
+		if addr, known := at[seat.ID]; known {
+			addrs = append(addrs, addr.String())
+		}
+	}
+	return addrs, e.longestLease()
+}

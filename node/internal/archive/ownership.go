@@ -1,0 +1,175 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/forming"
+)
+
+var errConflict = errors.New("another cluster of the same name owns the backup store")
+
+// survey lists the folder, and checks that it belongs to this group. With mayClaim, an empty one does.
+func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (catalog, error) {
+	self := a.cfg.Replica.Standing()
+	c, err := a.folder.list(ctx)
+	if err != nil {
+		return c, err
+	}
+	own, other := c.latest(cluster)
+	if other.generation < own.generation {
+		if other, err = a.identify(ctx, c, own, self); err != nil {
+			return c, err
+		}
+	}
+	switch {
+	case other.generation > 0:
+		own, err = a.contest(ctx, c, other, self)
+	case own.generation > 0:
+	case mayClaim:
+		own = owner{generation: max(self.Lineage.Generation, 1), cluster: cluster}
+	case time.Since(a.known().since) > callTimeout:
+		err = errors.New("the backup store has no files of this cluster: check that all voters and standbys share one store, and read the leader's log")
+	}
+	a.update(func(s *state) {
+		s.owner, s.newest = own, file{}
+		if i := slices.IndexFunc(c.backups, func(f file) bool { return f.cluster == cluster }); i >= 0 {
+			s.newest = c.backups[i]
+		} else {
+			s.inherited = cmp.Or(s.inherited, c.newest().name)
+		}
+	})
+	return c, err
+}
+
+// identify checks the latest generation o, which has the ID of this cluster. It returns o if that is of
+// another group of the cluster. Otherwise it returns the zero owner, and the node learns its lineage.
+func (a *Archiver) identify(ctx context.Context, c catalog, o owner, self forming.Standing) (rival owner, err error) {
+	known := self.Lineage.Claimed && self.Lineage.Generation == o.generation
+	if known && self.Group.Epoch == 0 { // only groups that have re-formed can share a file name
+		return owner{}, nil
+	}
+	var stored claim
+	if c.claimedBy(o) {
+		// The leader replaces a damaged claim.
+		if stored, err = a.readClaim(ctx, o); err != nil && !errors.Is(err, errDamagedClaim) {
+			return owner{}, err
+		}
+	}
+	if stored.Origin != 0 && stored.Epoch != self.Group.Epoch {
+		return o, nil
+	}
+	l := stored.lineage(o)
+	l.Origin = cmp.Or(l.Origin, self.Lineage.Origin, o.cluster)
+	a.cfg.Replica.Inherit(self.Group, l)
+	return owner{}, nil
+}
+
+// contest acts on the latest generation of the folder, which is another group's. It returns this group's
+// owner if that has taken the folder back, and otherwise an error.
+func (a *Archiver) contest(ctx context.Context, c catalog, rival owner, self forming.Standing) (owner, error) {
+	conflict := fmt.Errorf("%w (%s): give each cluster its own Cluster name or store; if the other one is gone for good, move its files away", errConflict, a.folder.path(rival.String()))
+	if !c.claimedBy(rival) {
+		return owner{}, conflict
+	}
+	stored, err := a.readClaim(ctx, rival)
+	if err != nil || !anyMatches(a.cfg.Secrets(), rival, stored.Secret) && stored.Continues != self.Group.Cluster {
+		return owner{}, errors.Join(conflict, err)
+	}
+	var live bool
+	a.update(func(s *state) { live = s.rival.see(rival, stored) })
+	other := forming.Standing{Group: stored.group(rival), Lineage: stored.lineage(rival)}
+	if !other.Lineage.Known() && live && stored.Backup != "" { // an earlier release has restored a backup
+		other.Lineage.Origin = self.Lineage.Origin
+	}
+	switch forming.Arbitrate(self, other, live) {
+	case forming.StopGroup:
+		a.cfg.Replica.GiveWay(other)
+	case forming.Prevail:
+		if !self.Leads {
+			break
+		}
+		l, err := a.takeOver(ctx, c, self.Group, self.Lineage, a.ownClaim())
+		if err != nil {
+			return owner{}, errors.Join(conflict, err)
+		}
+		a.cfg.Replica.Inherit(self.Group, l)
+		a.cfg.Logger.Warn("backups: a cluster with a shorter history had claimed the store, and this one has taken it back", "other", a.folder.path(rival.String()))
+		return a.known().owner, nil
+	default:
+	}
+	return owner{}, conflict
+}
+
+// beat renews the claim at every heartbeat for which active is true, until ctx ends. It first checks that
+// the folder is still this group's.
+func (a *Archiver) beat(ctx context.Context, active func() bool) {
+	for took := time.Duration(0); sleep(ctx, max(forming.Heartbeat-took, poll), nil); {
+		began := time.Now()
+		if active() {
+			// One call that hangs is soon repeated, but a store that is always slow gets more time.
+			attempt, cancel := context.WithTimeout(ctx, forming.Heartbeat+2*took)
+			if p := a.cfg.Replica.Position(); !p.Unseeded {
+				_, _ = a.survey(attempt, p.Cluster, true) // the next backup reports a store that fails
+			}
+			cancel()
+			attempt, cancel = context.WithTimeout(ctx, forming.Heartbeat+2*took)
+			_ = a.renewClaim(attempt, false)
+			cancel()
+		}
+		took = time.Since(began)
+	}
+}
+
+const (
+	// A follower reads the claim this often, and rewrites it once it has seen no change for standInAfter.
+	// That is at most 12 s after the leader's last write, and so within forming.ClaimSilence.
+	followEvery  = 3 * time.Second
+	standInAfter = 7 * time.Second
+
+	surveyEvery = 4 * followEvery
+)
+
+// standIn runs on every node until ctx ends. A replica that does not lead notices another group in the
+// store, and keeps the claim alive for a leader that cannot reach the store.
+func (a *Archiver) standIn(ctx context.Context) {
+	var seen vigil
+	for surveyed := (time.Time{}); sleep(ctx, followEvery, nil); {
+		p := a.cfg.Replica.Position()
+		if p.Cluster == 0 || p.Leads || p.Unseeded {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, callTimeout/2)
+		// The watch of the backups reports a store that fails.
+		if time.Since(surveyed) >= surveyEvery || a.known().owner == (owner{}) {
+			surveyed = time.Now()
+			_, _ = a.survey(attempt, p.Cluster, false)
+		}
+		if o := a.known().owner; o != (owner{}) && !p.Leaderless {
+			a.keepClaimAlive(attempt, o, &seen)
+		}
+		cancel()
+	}
+}
+
+func (a *Archiver) keepClaimAlive(ctx context.Context, o owner, seen *vigil) {
+	stored, err := a.readClaim(ctx, o)
+	if err != nil {
+		return
+	}
+	seen.see(o, stored)
+	self := a.cfg.Replica.Standing()
+	if seen.silent < standInAfter || stored.Stopped || !self.Serves() || stored.group(o) != self.Group {
+		return
+	}
+	own := a.ownClaim()
+	stored.Incarnation, stored.Revision, stored.descent = max(stored.Incarnation, own.Incarnation), own.Revision, own.descent
+	stored.Members, stored.Lease = own.Members, max(stored.Lease, own.Lease)
+	if stored.Time = time.Now().UTC(); a.putClaim(ctx, o, stored) == nil {
+		seen.written, seen.silent = stored.Time, standInAfter-followEvery/2 // it goes on until the leader writes again
+	}
+}

@@ -1,0 +1,67 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+// ErrSuperseded reports that the node has closed itself, because its cluster has no data directories and
+// another cluster of the same name has taken its place. Its holds have ended, and a voter or standby has
+// saved its state for inspection; the log says where. Start the node again, so that it joins the other
+// cluster. [Run] and [Node.Ready] return the error, and the liveness probes fail. See docs/forming.md.
+var ErrSuperseded = outcome.ErrSuperseded
+
+// superseded returns a context that is cancelled with an ErrSuperseded.
+func (n *Node) superseded() context.Context { return n.engine.LocalState().Superseded() }
+
+// callWindow is consensus.Config.CallWindow. Nobody calls a node that has no seeds and a random port.
+func (c *Config) callWindow() time.Duration {
+	if _, port, err := address.HostPort(c.Listen); err == nil && port == 0 && len(c.Join) == 0 && c.Discover == nil {
+		return 0
+	}
+	return 2 * max(c.Pace.consensus().ElectionTimeout(), LAN.consensus().ElectionTimeout())
+}
+
+// saveSuperseded keeps the state of a replica that has given way: in the backup store if that works, and
+// otherwise in a temporary file. It runs while the node closes, after its holds have ended.
+func (n *Node) saveSuperseded() {
+	if n.engine == nil || n.superseded().Err() == nil || !n.engine.LocalState().Standing().HasState {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), n.departure.timeout)
+	defer cancel()
+	where, storeErr := n.backups.SaveAside(ctx)
+	var err error
+	if where == "" {
+		where, err = n.saveToTemp()
+	}
+	log := n.departure.log.With("node", n.name)
+	if err != nil {
+		log.Error("the state of the superseded cluster could not be saved", "err", display.Error(errors.Join(storeErr, err)))
+		return
+	}
+	log.Warn("the state of the superseded cluster was saved, and is not restored automatically; see 'clatter backup inspect'", "backup", display.Text(where))
+}
+
+// saveToTemp writes a backup that only the user of this process can read, and returns its path.
+func (n *Node) saveToTemp() (path string, err error) {
+	f, err := os.CreateTemp("", "clatter-conflict-"+n.cluster+"-"+n.name+"-*.backup")
+	if err != nil {
+		return "", err
+	}
+	err = n.backups.Encrypted(f, func(w io.Writer) error {
+		_, err := n.writeLocalBackup(context.Background(), w, time.Now())
+		return err
+	})
+	if err = errors.Join(err, f.Close()); err != nil {
+		return "", errors.Join(err, os.Remove(f.Name()))
+	}
+	return f.Name(), nil
+}
