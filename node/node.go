@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -79,7 +78,7 @@ type Node struct {
 
 	environment environment
 
-	closing sync.Once
+	closing atomic.Bool
 	closed  chan struct{}
 	err     error // of closing; read after closed
 }
@@ -297,10 +296,10 @@ func (n *Node) barred(in bool, strangers []string) error {
 // a probe of memberlist that was under way, which ends by itself within seconds. It may be
 // called again.
 func (n *Node) Close() error {
-	n.closing.Do(func() {
+	if !n.closing.Swap(true) { // not a sync.Once, whose waiters would stop the clock of testing/synctest
 		n.err = n.stop()
 		close(n.closed)
-	})
+	}
 	<-n.closed
 	return n.err
 }
