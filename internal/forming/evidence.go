@@ -12,6 +12,10 @@ const (
 	// ClaimSilence is how long a claim must stay unchanged before its group is taken to have stopped.
 	ClaimSilence = 3 * Heartbeat
 
+	// ClaimValidity is how long a strict group serves after it has begun a write of its claim. It stays
+	// below ClaimSilence when clock rates differ by 10 %.
+	ClaimValidity = 12 * time.Second
+
 	// MaxLease is the longest lease of an explicit session that delays a whole group. It covers a TTL of
 	// one minute. A node's SessionTTL counts in full.
 	MaxLease = 70 * time.Second
@@ -64,11 +68,24 @@ type Claim struct {
 	Held  bool          // the group has not said that it has stopped
 	Lease time.Duration // the longest that it may have granted
 
+	// Strict says that the group stops serving ClaimValidity after the last write of its claim.
+	Strict bool
+
 	// Silent is how long this node has seen no sign of life: the claim has not changed, and none of the
 	// members that it names has answered that it has a leader.
 	Silent time.Duration
 	// Running describes a sign of life that the last look has shown, or is "".
 	Running string
+}
+
+// Overrun returns how long after the last write of its claim the group is taken to have renewed leases.
+// A strict group may have been cut off and have served on for ClaimValidity by its own clock. Any other is
+// taken to have crashed before its next write was due.
+func (c Claim) Overrun() time.Duration {
+	if c.Strict {
+		return ClaimSilence
+	}
+	return Heartbeat
 }
 
 // Process is one start of a node, under one Raft ID.

@@ -29,6 +29,9 @@ type Standing struct {
 	// Leaderless is how long the node has had no leader. It is 0 while it has one.
 	Leaderless time.Duration `msgpack:"t,omitempty"`
 
+	// Lease is that of the node's own session.
+	Lease time.Duration `msgpack:"e,omitempty"`
+
 	// Superseded says that the node has found that its whole group gives way.
 	Superseded bool `msgpack:"x,omitempty"`
 }

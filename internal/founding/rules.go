@@ -38,7 +38,7 @@ type Rules struct {
 	Unchanged         time.Duration // how long Seen has stood
 
 	Seen       []Candidate // without this node; failed ones stay until gossip forgets them
-	Bystanders []string    // addresses of running nodes that have no cluster and take no part
+	Bystanders []string    // addresses of running nodes that take no part
 }
 
 // Candidate is a fresh node in sight: it takes part in foundings and belongs to no cluster.

@@ -52,7 +52,8 @@ type Bootstrapper struct {
 
 	decided   chan struct{} // closed once there is a genesis
 	withdrawn atomic.Bool
-	called    atomic.Pointer[call] // the last one from a member of a cluster
+
+	called, outwaited atomic.Pointer[delay] // see Called and Outwait
 
 	// writing is held while the acceptor takes a step, and the disk works: it orders the writes of the
 	// store. Nobody who only looks may wait for that. Whoever changes id or broken holds both.
@@ -98,7 +99,7 @@ func (f *Bootstrapper) Handle(t *transport.Transport) {
 		if err := wire.Unmarshal(req, &m); err != nil {
 			return nil, err
 		}
-		if err := f.awaitedCaller(); err != nil {
+		if err := f.delayed(); err != nil {
 			return nil, &transport.RemoteError{Code: transport.Unavailable, Message: err.Error()}
 		}
 		return f.reply(func(s founding.State) (founding.State, founding.Reply) { return s.OnAccept(&f.rules, m) })
@@ -278,6 +279,7 @@ func (f *Bootstrapper) Run(ctx context.Context) {
 		changed := f.cfg.Roster.Changed()
 		peers := f.cfg.Roster.Peers()
 		rules := f.currentRules(peers)
+		peers = f.withoutOrphans(peers)
 		if !slices.Equal(rules.Seen, view) {
 			view, since = rules.Seen, time.Now()
 		}
@@ -298,7 +300,7 @@ func (f *Bootstrapper) Run(ctx context.Context) {
 
 // judge returns nil if this node should propose now. It keeps what is still missing for Why.
 func (f *Bootstrapper) judge(r *founding.Rules, peers []config.Peer, unchanged time.Duration, hold *bootstrapHold) error {
-	err := cmp.Or(hold.reason(peers, time.Now()), f.awaitedCaller(), r.Judge(unchanged))
+	err := cmp.Or(hold.reason(peers, time.Now()), f.delayed(), r.Judge(unchanged))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lacks = err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
@@ -81,20 +82,50 @@ func (h *bootstrapHold) reason(peers []config.Peer, now time.Time) error {
 // search for seeds, after which that member is a peer.
 const callHold = 15 * time.Second
 
-type call struct {
-	from string
-	at   time.Time
+// delay is a reason not to bootstrap for some time.
+type delay struct {
+	why   error
+	until time.Time
 }
 
-// Called records that a member of a cluster has found this node at a seed address.
-func (f *Bootstrapper) Called(from string) { f.called.Store(&call{from, time.Now()}) }
+// Called records that a replica of a cluster has found this node at a seed address.
+func (f *Bootstrapper) Called(from string) {
+	f.called.Store(&delay{fmt.Errorf("%s belongs to a cluster, and this node has not been able to join it yet", from), time.Now().Add(callHold)})
+}
 
-// awaitedCaller returns an error if this node expects to join the cluster of a node that has called.
-func (f *Bootstrapper) awaitedCaller() error {
-	if c := f.called.Load(); c != nil && time.Since(c.at) < callHold && f.Genesis() == nil {
-		return fmt.Errorf("%s belongs to a cluster, and this node has not been able to join it yet", c.from)
+// Outwait delays the bootstrap until the leases of a node of an earlier cluster have expired. Only the first
+// call counts, because a node that may not vote must not be able to prevent a bootstrap.
+func (f *Bootstrapper) Outwait(holder string, lease time.Duration) {
+	lease = min(lease, max(f.cfg.ReviveAfter, forming.MaxLease))
+	f.outwaited.CompareAndSwap(nil, &delay{fmt.Errorf("%s has outlived an earlier cluster, so the bootstrap waits for its leases to expire", holder), time.Now().Add(lease)})
+}
+
+// delayed returns the reason for a delay that still lasts, or nil.
+func (f *Bootstrapper) delayed() error {
+	for _, d := range []*delay{f.called.Load(), f.outwaited.Load()} {
+		if d != nil && time.Now().Before(d.until) && f.Genesis() == nil {
+			return d.why
+		}
 	}
 	return nil
+}
+
+// withoutOrphans leaves out the non-voters of a cluster without directories in which no living peer may vote.
+// Such a cluster has no state that could be continued, so only their leases count.
+func (f *Bootstrapper) withoutOrphans(peers []config.Peer) []config.Peer {
+	if f.cfg.Dir != "" || f.cfg.ReviveAfter == 0 || f.rules.Expect == 0 {
+		return peers
+	}
+	kept := map[uint64]bool{0: true}
+	for _, p := range peers {
+		kept[p.Cluster] = kept[p.Cluster] || !p.NoDir || !p.Dead && !p.NonVoter
+	}
+	return slices.DeleteFunc(slices.Clone(peers), func(p config.Peer) bool {
+		if !kept[p.Cluster] && !p.Dead {
+			f.Outwait(p.Name, f.cfg.ReviveAfter)
+		}
+		return !kept[p.Cluster]
+	})
 }
 
 // warnOfSilence logs that nodes without directories have bootstrapped although a seed did not answer.

@@ -26,6 +26,8 @@ func (f *Bootstrapper) currentRules(peers []config.Peer) *founding.Rules {
 	}
 	for _, p := range peers {
 		switch {
+		case p.NonVoter && !p.Dead:
+			r.Bystanders = append(r.Bystanders, p.Addr.String())
 		case p.Phase != config.PhaseFresh || p.RaftID == 0:
 		case p.Eligible:
 			id := founding.Identity{ID: p.RaftID, Name: p.Name, Addr: p.Addr.String(), Durable: !p.NoDir}

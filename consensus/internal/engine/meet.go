@@ -121,11 +121,13 @@ func (s localState) Ask(ctx context.Context, addrs []string) []forming.Standing 
 // met acts on an exchange of standings. It does not block.
 func (e *Engine) met(own, other forming.Standing, asked bool) {
 	switch {
-	case !other.MayVote || e.cfg.ReviveAfter == 0:
+	case e.cfg.ReviveAfter == 0:
 		return
-	case own.Group.Cluster == 0 && other.HasState:
+	case own.Group.Cluster == 0 && other.HasState && other.MayVote:
 		e.founder.Called(other.Name)
-	case own.Group == other.Group && own.Group == e.group():
+	case own.Group.Cluster == 0 && other.Leaderless > 0 && other.Leaderless < other.Lease:
+		e.founder.Outwait(other.Name, other.Lease-other.Leaderless)
+	case own.Group == other.Group && own.Group == e.group() && other.MayVote:
 		e.lineage.merge(own.Group, other.Lineage)
 	}
 	if forming.Meet(other, own, !asked) == forming.StopGroup {

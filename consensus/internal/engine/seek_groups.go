@@ -56,10 +56,16 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 			s.learnLineage(ctx, own)
 			s.meetRivals(ctx, own, seeds)
 		}
-		wait = meetEvery
-		if own.HasState && !own.Durable && len(seeds) > 0 && !slices.Contains(seeds, e.cfg.Transport.Self().Addr) {
+		wait = callEvery
+		switch {
+		case own.Durable || len(seeds) == 0:
+			wait = meetEvery
+		case own.HasState && !slices.Contains(seeds, e.cfg.Transport.Self().Addr):
 			s.callSeeds(ctx, own, seeds)
-			wait = callEvery
+		case !own.HasState && !e.storeDecidesLineage():
+			s.warnSeeds(ctx, own, seeds)
+		default:
+			wait = meetEvery
 		}
 	}
 }
@@ -127,6 +133,18 @@ func (s *groupSeeker) callSeeds(ctx context.Context, own forming.Standing, seeds
 	s.meetSome(ctx, seeds, count)
 }
 
+// warnSeeds tells nodes that may have replaced all replicas that this one can still hold leases. With a store,
+// the claim says so instead. One call is enough, so all nodes together call no more often than three would.
+func (s *groupSeeker) warnSeeds(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
+	if own.Leaderless == 0 || own.Leaderless >= own.Lease || !s.e.driver.WasLinked() {
+		return
+	}
+	others := slices.DeleteFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool { return p.Dead || p.Leaving || p.Spoken })
+	if rand.N(len(others)+1) < 3 {
+		s.meetSome(ctx, slices.DeleteFunc(seeds, func(seed netip.AddrPort) bool { return seed == s.e.cfg.Transport.Self().Addr }), 1)
+	}
+}
+
 // meetSome starts meetings with count of the addresses, chosen at random.
 func (s *groupSeeker) meetSome(ctx context.Context, addrs []netip.AddrPort, count int) {
 	for _, i := range rand.Perm(len(addrs))[:min(count, len(addrs))] {
@@ -157,7 +175,7 @@ func (s *groupSeeker) meet(ctx context.Context, addr netip.AddrPort) {
 	}
 	s.answered[addr] = time.Now()
 	s.mu.Unlock()
-	if other.Group.Cluster == 0 && !repeated {
+	if other.Group.Cluster == 0 && !repeated && s.e.member() != nil {
 		config.Rejoin(s.e.cfg.Roster, addr)
 	}
 }
