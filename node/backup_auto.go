@@ -44,6 +44,10 @@ type BackupStatus struct {
 	// OverdueSaves counts the backups that it has saved for that reason.
 	StandsIn     bool   `json:"stands_in,omitempty"`
 	OverdueSaves uint64 `json:"overdue_saves,omitempty"`
+
+	// Suspended says why a cluster with BackupConfig.Strict serves no calls, and is otherwise "". Nodes
+	// other than the leader learn that within seconds.
+	Suspended string `json:"suspended,omitempty"`
 }
 
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
@@ -53,6 +57,7 @@ var backupMetrics = []metric[*BackupStatus]{
 	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
 	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, decode, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
 	{"counter", "clatter_backup_overdue_saves_total", "Backups that this node has saved because those of the leader were overdue.", func(s *BackupStatus) float64 { return float64(s.OverdueSaves) }},
+	{"gauge", "clatter_backup_suspended", "1 while a strict cluster serves no calls because its claim in the store is not confirmed.", func(s *BackupStatus) float64 { return float64(min(len(s.Suspended), 1)) }},
 }
 
 func (s *BackupStatus) metrics(t *exposition) {
@@ -71,7 +76,7 @@ func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 	b := cfg.Backups
 	n.backups = archive.Start(archive.Config{
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
-		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
+		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, Strict: b.Strict, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
 		Cluster: n.cluster, Node: n.name, Secrets: func() [][]byte { return *n.secrets.Load() },
 		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name), Write: n.writeLocalBackup, Load: n.loadStoredBackup,
 	})

@@ -34,11 +34,18 @@ type BackupConfig struct {
 	// encrypts, and all decrypt. It is read at Start, and never created.
 	KeyFile string
 
-	// AllowOlder lets a new cluster restore an older backup if the newest is damaged or missing.
+	// AllowOlder lets a new cluster restore an older backup if the newest is damaged or missing. The
+	// setting of its leader applies, so stop the nodes that wait before you start those that have it.
 	AllowOlder bool
 
 	// AllowOtherSecret lets a new cluster restore the backups of one that had another secret.
 	AllowOtherSecret bool
+
+	// Strict makes the cluster serve calls only while its claim in the Store is valid, which is for 12 s
+	// after each write. Two clusters that share the Store then never serve at the same time. In return,
+	// an outage of the Store is one of the cluster: calls wait, and leases end. Default false: the Store
+	// delays no call.
+	Strict bool
 }
 
 func (b BackupConfig) check(bad func(field, format string, args ...any)) {

@@ -64,6 +64,7 @@ func ConfigFromEnv() (Config, error) {
 		"BACKUP_KEY_FILE":           textInto(&cfg.Backups.KeyFile),
 		"BACKUP_ALLOW_OLDER":        parseInto(&cfg.Backups.AllowOlder, setting.Bool),
 		"BACKUP_ALLOW_OTHER_SECRET": parseInto(&cfg.Backups.AllowOtherSecret, setting.Bool),
+		"BACKUP_STRICT":             parseInto(&cfg.Backups.Strict, setting.Bool),
 		"TOKENS_FROM_CLOCK":         parseInto(&cfg.TokensFromClock, setting.Bool),
 	}
 

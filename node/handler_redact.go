@@ -17,6 +17,7 @@ func (r *Report) redact() {
 	r.Err = redactQuoted(r.Err)
 	if r.Backups != nil {
 		r.Backups.Err = redactQuoted(r.Backups.Err)
+		r.Backups.Suspended = redactQuoted(r.Backups.Suspended)
 	}
 	if r.State == nil {
 		return

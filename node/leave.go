@@ -46,6 +46,7 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //     take the vote, a voter with a Dir keeps it and is expected back.
 //  4. With [Config].Backups, the last voter stops acknowledging writes and saves a final backup.
 //     Without a Dir, the steps above end early by twice the time that the last backup took.
+//     A replica that leaves at most one voter behind saves its state too, unless the store has it.
 //
 // Handlers and functions can use the whole API until they return, except that they cannot take new
 // tasks. What they acquire is released, too. One that does not return in time keeps what it holds,
@@ -84,7 +85,9 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	var watcher sync.WaitGroup
 	watcher.Go(func() { n.watchLeave(ctx, plan, giveUp) })
 
+	handedOver := n.backups.BeginLeave(cluster)
 	err := n.handOver(cluster, plan, permanent)
+	handedOver()
 	finalBackup := n.startFinalBackup(ctx)
 	err = errors.Join(err, leaveStep("tell the other members", n.members.Leave(plan.ctx[stageEnd])), finalBackup())
 	if cancelled == nil && errors.Is(ctx.Err(), context.Canceled) {
@@ -163,8 +166,9 @@ func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unre
 	return errors.Join(handlers, functions), errors.Join(tasks, holds)
 }
 
-// watchLeave shortens the plan when ctx is cancelled, the node is closed, or the quorum is gone. It
-// calls giveUp when the cluster will not answer any more, and returns when the plan has ended.
+// watchLeave shortens the plan when ctx is cancelled, the node is closed, or the quorum is gone or a
+// strict cluster has lost its claim. It calls giveUp when the cluster will not answer any more, and returns
+// when the plan has ended.
 func (n *Node) watchLeave(ctx context.Context, plan *leavePlan, giveUp context.CancelCauseFunc) {
 	patience := n.departure.election + 2*time.Second
 	if deadline, ok := ctx.Deadline(); ok {
@@ -178,7 +182,7 @@ func (n *Node) watchLeave(ctx context.Context, plan *leavePlan, giveUp context.C
 			ended = nil
 			plan.hurry(cancelGrace, context.Cause(ctx))
 		case <-tick:
-			if n.engine.Status().Leader != "" {
+			if n.engine.Status().Leader != "" && n.engine.LocalState().Suspension() == nil {
 				led = time.Now()
 			} else if time.Since(led) >= n.stretch(patience) {
 				tick = nil

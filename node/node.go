@@ -216,6 +216,7 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 		Transport: n.wire, Roster: roster{n.members, &n.host.Note}, Barred: n.obstacles, OnLeader: n.leaderObserver(cfg.Logger), Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access, Seeded: cfg.seeded(),
+		Gated:       cfg.Backups.Strict,
 		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10, JoinComplete: cfg.JoinComplete,
 		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
 	}

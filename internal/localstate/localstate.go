@@ -16,10 +16,19 @@ type Position struct {
 	Index   uint64      // of the last applied entry
 	Rev     command.Rev // of the last change
 	Current time.Time   // all that was committed before this time is applied; zero if unknown
+	Voters  int         // their number, as far as the replica has applied changes
 
 	Leads      bool
 	Leaderless bool
 	Unseeded   bool // the cluster serves nothing until Replica.Seed has succeeded
+	Removed    bool // the node is leaving, and its replica no longer follows the log
+}
+
+// Gate lets the leader of a strict cluster serve calls. It belongs to one leadership term, and starts closed.
+type Gate interface {
+	// Set keeps the gate open until a time, which may have passed. reason says why that time is not
+	// later, for the errors of calls that wait. It is "" if nothing has failed.
+	Set(until time.Time, reason string)
 }
 
 // Replica gives access to the state that this node has applied.
@@ -45,6 +54,15 @@ type Replica interface {
 
 	// Explain says why Seed has not succeeded yet, for the errors of calls that wait.
 	Explain(reason string)
+
+	// Gate returns nil unless this node leads and is configured to have a gate.
+	Gate() Gate
+
+	// Suspension says why the leader's gate is closed, if this node knows that it is.
+	Suspension() error
+
+	// StepDown starts to move the leadership to another voter, if this node leads and there is one.
+	StepDown()
 
 	// Seal is called after the node has tried to hand over its vote. If the cluster may end with this
 	// replica, Seal stops it from acknowledging anything more. complete says that no other replica

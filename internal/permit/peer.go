@@ -45,6 +45,7 @@ var peers = [...]struct {
 	{"consensus/leader", Cluster, "", Vote, Nothing},
 	{"consensus/next-leader", Cluster, "", Vote, Nothing},
 	{"consensus/health", Cluster, "", Vote, Nothing},
+	{"consensus/suspension", Cluster, "", Vote, Nothing},
 	{"seats/seated", Cluster, "", Vote, Nothing},
 	{"version/settled", Cluster, "", Vote, Nothing},
 	{"version/level", Cluster, "", Vote, Nothing},

@@ -39,6 +39,7 @@ type Client struct {
 	sieve    atomic.Pointer[sieve] // nil but in tests
 	served   atomic.Bool           // there was a link
 	relinked mailbox.Signal        // link has changed
+	refused  mailbox.Signal        // the leader has not taken a call
 
 	feeds    feeds
 	watching atomic.Int64  // watches under way
@@ -129,7 +130,7 @@ func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn
 // New returns a client and its driver. ctx ends when the node closes. The caller must call
 // Driver.Close.
 func New(ctx context.Context, cfg *config.Config, hint *protocol.LeaderHint, host Host) (*Client, Driver) {
-	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: mailbox.NewSignal()}
+	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: mailbox.NewSignal(), refused: mailbox.NewSignal()}
 	c.epoch, c.abandoned = time.Now(), map[uint64]*call{}
 	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
@@ -328,7 +329,11 @@ func (c *Client) conclude(k *call, ctx context.Context, why error) {
 		k.err = end
 		return
 	}
-	k.err = c.unknown(k, outcome.ContextError(ctx))
+	cause := outcome.ContextError(ctx)
+	if why != nil && c.link != nil { // the leader refuses calls, and the last attempt is still on its way
+		cause = fmt.Errorf("%w: %s", cause, why.Error())
+	}
+	k.err = c.unknown(k, cause)
 }
 
 // Unserved is the error of a call that has done nothing when its ctx ended: it Is [outcome.ErrNoQuorum], and
@@ -394,6 +399,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 		if k.link == l && !k.held {
 			k.link = nil
 			again = true
+			c.refused.Notify()
 		}
 	}
 	return again

@@ -49,6 +49,9 @@ func (d Driver) Backlog() Backlog {
 // Relinked receives a value after the link has come up, gone down, paused or resumed. It is for one receiver.
 func (d Driver) Relinked() <-chan struct{} { return d.client.relinked }
 
+// Refused receives a value after a leader has not taken a call. It is for one receiver.
+func (d Driver) Refused() <-chan struct{} { return d.client.refused }
+
 // WasLinked reports whether a leader has ever taken the client's calls.
 func (d Driver) WasLinked() bool { return d.client.served.Load() }
 

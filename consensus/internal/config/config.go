@@ -96,6 +96,10 @@ type Config struct {
 	// state. It names the source of that state, and must be equal on the nodes that bootstrap.
 	Seeded string
 
+	// Gated makes this node serve as the leader only while its localstate.Gate is open. Package node sets it
+	// for BackupConfig.Strict, and opens the gate.
+	Gated bool
+
 	// NonVoter keeps this node from voting and from founding.
 	NonVoter bool
 

@@ -40,7 +40,8 @@ type Engine struct {
 
 	blocked blocked
 
-	seedDelay   atomic.Pointer[string] // see localstate.Replica.Explain
+	seedDelay   atomic.Pointer[string]           // see localstate.Replica.Explain
+	suspendedBy atomic.Pointer[suspensionReport] // nil unless another node leads and serves no calls
 	backupStore atomic.Pointer[localstate.Store]
 	census      census
 	lineage     lineage
@@ -119,6 +120,7 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
+	e.wg.Go(func() { e.followSuspension(e.ctx) })
 	if vet != nil {
 		e.wg.Go(func() { vet(e.ctx) })
 	}

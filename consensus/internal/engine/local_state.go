@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
@@ -36,15 +37,25 @@ func (s localState) GiveWay(to forming.Standing) {
 	s.e.giveWay(forming.StopGroup, to, "the backup store")
 }
 
+// held returns the replica of a member, or the one that a leaving node keeps after its removal.
+func (s localState) held() *voter.Voter {
+	if s.e.departure.active() {
+		return s.e.replica()
+	}
+	return s.e.member()
+}
+
 func (s localState) Position() localstate.Position {
-	if v := s.e.member(); v != nil {
-		return v.Position()
+	if v := s.held(); v != nil {
+		p := v.Position()
+		p.Removed = !v.IsMember()
+		return p
 	}
 	return localstate.Position{}
 }
 
 func (s localState) Copy(ctx context.Context, to func(uint64, command.Rev, int64) (io.Writer, error)) error {
-	if v := s.e.member(); v != nil {
+	if v := s.held(); v != nil {
 		return v.CopyApplied(ctx, to)
 	}
 	return errNoReplica

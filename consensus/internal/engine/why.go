@@ -17,6 +17,9 @@ func (e *Engine) why() error {
 	if err := e.awaitedSeed(); err != nil {
 		return err
 	}
+	if err := e.suspension(); err != nil {
+		return err
+	}
 	if e.driver.Linked() {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 func (v *Voter) Position() localstate.Position {
 	_, leader, _ := v.LeaderStatus(true)
 	p := localstate.Position{Cluster: protocol.ClusterTag(v.hash), Leads: v.office() != nil, Leaderless: leader == "", Unseeded: v.Unseeded()}
+	p.Voters = len(v.conf.Load().GetVoters())
 	if at := v.fresh.Load(); at != nil {
 		p.Current = *at
 	}

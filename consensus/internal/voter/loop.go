@@ -98,7 +98,7 @@ func (v *Voter) take() {
 				v.loop.silent = 0
 			}
 		}
-		if !v.quiet.Load() {
+		if !v.quiet.Load() && !v.withholds(m) {
 			v.loop.herald.hear(m)
 			v.loop.beats.hear(m, v.conf.Load())
 			v.step(m)

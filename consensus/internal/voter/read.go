@@ -60,6 +60,7 @@ func (v *Voter) reader(ctx context.Context) {
 		}
 		rounds.own, rounds.slowest = v.allowance(0), v.allowance(v.view.Load().peerDelay)
 		round, began := rounds.begin()
+		suspended := v.suspended() // the leadership may end during the round
 		id := roundID(v.proposer, round)
 		// Whoever came before this order is served by this round; who comes later joins the next,
 		// because the round may have been confirmed before the later call began (P1).
@@ -76,7 +77,7 @@ func (v *Voter) reader(ctx context.Context) {
 		v.behind.Store(heard && !current)
 		v.hearing(current, &lostSince)
 		switch {
-		case current && v.Unseeded():
+		case current && (v.Unseeded() || suspended || v.suspended()):
 			sendAway(batch)
 		case current:
 			v.fresh.Store(&began)
@@ -252,7 +253,7 @@ func (v *Voter) runSlice(batch []*reading) (n int) {
 	return n
 }
 
-// sendAway has readings made elsewhere: this replica is silent, out of touch or unseeded.
+// sendAway has readings made elsewhere: this replica is silent, out of touch, unseeded or suspended.
 func sendAway(batch []*reading) {
 	for _, r := range batch {
 		if r.sink == nil {

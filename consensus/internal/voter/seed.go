@@ -33,7 +33,7 @@ func (v *Voter) accepts(p *protocol.Proposal) bool {
 	if s, ok := p.Sink.(*seeder); ok {
 		return s.office == v.office() // another leader may have seeded the cluster in between
 	}
-	return !v.Unseeded() || p.Op.LeaderOnly()
+	return !v.Unseeded() && !v.closed() || p.Op.LeaderOnly()
 }
 
 // SeedVersion returns the cluster version with which the new cluster starts, once its leader has chosen it.

@@ -71,6 +71,7 @@ func (srv *Server) Handle(t *transport.Transport) {
 	t.Answer(protocol.MethodLeader, srv.answerLeader)
 	t.Answer(protocol.MethodNextLeader, srv.answerNextLeader)
 	t.Answer(MethodShortfall, srv.AnswerShortfall)
+	t.Answer(MethodSuspension, srv.AnswerSuspension)
 	t.Answer(protocol.MethodStaleRead, srv.answerGlance)
 	t.Handle(transport.ClassRaftCtl, srv.serveRaft)
 	t.Handle(transport.ClassRaftLog, srv.serveRaft)

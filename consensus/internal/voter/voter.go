@@ -137,6 +137,7 @@ type office struct {
 	versionSettled chan struct{}
 
 	missing atomic.Pointer[[]string] // see Voter.MissingStandbys
+	opening atomic.Pointer[opening]  // see gate.go
 }
 
 // view is what the loop last knew, a tick ago at most. It is replaced and never changed, so that

@@ -21,9 +21,10 @@ func addBackupFlags(flags *pflag.FlagSet, f *agentFlags) {
 	flags.IntVar(&b.Keep.Daily, "backup-keep-daily", 0, "keep one backup for each of this many days (7 if none is given)")
 	flags.BoolVar(&b.AllowOlder, "backup-allow-older", false, "restore an older backup if the newest is damaged or missing")
 	flags.BoolVar(&b.AllowOtherSecret, "backup-allow-other-secret", false, "restore the backups of a cluster that had another secret")
+	flags.BoolVar(&b.Strict, "backup-strict", false, "serve calls only while the cluster's claim in the backup directory is valid")
 	flags.BoolVar(&f.config.TokensFromClock, "tokens-from-clock", false, "start the tokens and IDs of a new cluster from the clock instead of at 1")
 	fromEnv(flags, "backup-dir", "backup-interval", "backup-keep-last", "backup-keep-hourly", "backup-keep-daily",
-		"backup-allow-older", "backup-allow-other-secret", "tokens-from-clock")
+		"backup-allow-older", "backup-allow-other-secret", "backup-strict", "tokens-from-clock")
 	addBackupKeyFlag(flags, b)
 }
 

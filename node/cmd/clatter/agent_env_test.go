@@ -20,7 +20,7 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 		"LEAVE_TIMEOUT": "40s", "ZONE": "z", "LABEL": "a=b, c = d", "PACE": "WAN", "SECRET": " every byte ", "SECRET_FILE": "/secret",
 		"BACKUP_DIR": "/backups", "BACKUP_INTERVAL": "1d", "BACKUP_KEEP_LAST": "1", "BACKUP_KEEP_HOURLY": "2", "BACKUP_KEEP_DAILY": "3",
 		"BACKUP_KEY": "'key'", "BACKUP_KEY_FILE": "/key", "BACKUP_ALLOW_OLDER": "yes", "BACKUP_ALLOW_OTHER_SECRET": "1", "TOKENS_FROM_CLOCK": "true",
-		"LOG_LEVEL": "warning", "LOG_FORMAT": "JSON", "TCP": "always", "POLICY_FILE": "/policy.yaml",
+		"BACKUP_STRICT": "true", "LOG_LEVEL": "warning", "LOG_FORMAT": "JSON", "TCP": "always", "POLICY_FILE": "/policy.yaml",
 	}
 	for name, value := range values {
 		t.Setenv(envPrefix+name, value)

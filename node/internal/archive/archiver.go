@@ -28,6 +28,7 @@ type Config struct {
 	Keys             [][]byte
 	AllowOlder       bool
 	AllowOtherSecret bool
+	Strict           bool
 
 	LeaveTimeout time.Duration
 	Durable      bool // the node has a data directory, so its state outlives a failed final backup
@@ -56,6 +57,8 @@ type Archiver struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	reservations reservations
+
 	mu    sync.Mutex // guards state
 	state state
 }
@@ -76,6 +79,9 @@ type state struct {
 	inherited string        // the predecessor's backup, which stands in until this cluster has written one
 	saveTime  time.Duration // of the last backup, on whichever node
 
+	claimErr   error     // of this node's last write of a claim
+	serveAfter time.Time // see outwait
+
 	arrivals     arrivals
 	overdueSaves uint64 // backups that this node has saved in the leader's place
 
@@ -92,7 +98,11 @@ func Start(cfg Config) *Archiver {
 	if cfg.Store != nil {
 		cfg.Replica.UseStore(lossStore{a})
 		a.wg.Go(func() { a.standIn(ctx) })
-		a.wg.Go(func() { a.beat(ctx, func() bool { return cfg.Replica.Position().Leads }) })
+		if cfg.Strict {
+			a.wg.Go(func() { a.holdClaim(ctx) })
+		} else {
+			a.wg.Go(func() { a.beat(ctx, func() bool { return cfg.Replica.Position().Leads }) })
+		}
 	}
 	return a
 }
@@ -133,7 +143,7 @@ func (a *Archiver) dutyAt(p localstate.Position) duty {
 	switch {
 	case p.Unseeded && p.Leads:
 		return seeding
-	case p.Unseeded || p.Cluster == 0 || a.cfg.Store == nil:
+	case p.Unseeded || p.Removed || p.Cluster == 0 || a.cfg.Store == nil:
 		return idle
 	case p.Leads:
 		return saving
@@ -265,6 +275,8 @@ type Status struct {
 
 	StandsIn     bool
 	OverdueSaves uint64
+
+	Suspended string
 }
 
 // Status returns nil on a node that does not use a store.
@@ -276,6 +288,9 @@ func (a *Archiver) Status() *Status {
 	status := &Status{Interval: a.cfg.Interval, Failures: s.failures, Restoring: a.dutyAt(a.cfg.Replica.Position()) == seeding}
 	status.Duration, status.TooSlow = s.saveTime, a.tooSlow(s.saveTime)
 	status.StandsIn, status.OverdueSaves = s.arrivals.standsIn, s.overdueSaves
+	if err := a.cfg.Replica.Suspension(); err != nil {
+		status.Suspended = err.Error()
+	}
 	if !s.since.IsZero() {
 		status.Age = time.Since(s.since)
 	}

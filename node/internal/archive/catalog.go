@@ -43,6 +43,7 @@ type file struct {
 type catalog struct {
 	claims, backups []file
 	unknown         []string // never restored or deleted
+	reservations    []uint64 // generations
 }
 
 func newCatalog(objects []backup.Object) (c catalog) {
@@ -50,7 +51,9 @@ func newCatalog(objects []backup.Object) (c catalog) {
 		f := file{name: path.Base(o.Name), size: o.Size}
 		parts := nameForm.FindStringSubmatch(f.name)
 		if parts == nil {
-			if !strings.HasPrefix(f.name, ".") {
+			if generation, ok := parseReservation(f.name); ok {
+				c.reservations = append(c.reservations, generation)
+			} else if !strings.HasPrefix(f.name, ".") {
 				c.unknown = append(c.unknown, f.name)
 			}
 			continue

@@ -42,6 +42,9 @@ type claim struct {
 
 	Members []string      `json:"members,omitempty"`  // advertised addresses of the voters and standbys
 	Lease   time.Duration `json:"lease_ns,omitempty"` // the longest in use
+
+	Strict bool          `json:"strict,omitempty"`  // it serves only while this claim is valid
+	Wait   time.Duration `json:"wait_ns,omitempty"` // until it may serve; see outwait
 	descent
 }
 
@@ -82,7 +85,10 @@ func (a *Archiver) writeClaim(ctx context.Context, o owner, c claim) error {
 	}
 	c.SaveTime = cmp.Or(a.known().saveTime, c.SaveTime)
 	c.Members, c.Lease = a.members()
-	return a.putClaim(ctx, o, c)
+	c.Strict, c.Wait = a.cfg.Strict, max(time.Until(a.known().serveAfter), 0)
+	err := a.putClaim(ctx, o, c)
+	a.update(func(s *state) { s.claimErr = err })
+	return err
 }
 
 func (a *Archiver) members() ([]string, time.Duration) {

@@ -93,8 +93,9 @@ func (a *Archiver) contest(ctx context.Context, c catalog, rival owner, self for
 		if !self.Leads {
 			break
 		}
-		l, err := a.takeOver(ctx, c, self.Group, self.Lineage, a.ownClaim())
-		if err != nil {
+		a.outwait(stored) // for the claim, in case the leader changes
+		l, err := a.takeOver(ctx, predecessor{catalog: c}, self.Group, self.Lineage, a.ownClaim())
+		if a.outwait(stored); err != nil {
 			return owner{}, errors.Join(conflict, err)
 		}
 		a.cfg.Replica.Inherit(self.Group, l)
@@ -169,6 +170,7 @@ func (a *Archiver) keepClaimAlive(ctx context.Context, o owner, seen *vigil) {
 	own := a.ownClaim()
 	stored.Incarnation, stored.Revision, stored.descent = max(stored.Incarnation, own.Incarnation), own.Revision, own.descent
 	stored.Members, stored.Lease = own.Members, max(stored.Lease, own.Lease)
+	stored.Strict = stored.Strict || a.cfg.Strict
 	if stored.Time = time.Now().UTC(); a.putClaim(ctx, o, stored) == nil {
 		seen.written, seen.silent = stored.Time, standInAfter-followEvery/2 // it goes on until the leader writes again
 	}

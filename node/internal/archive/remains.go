@@ -50,6 +50,6 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore
 	r.Incarnation = max(r.Incarnation, p.claim.Incarnation)
 	r.Lineage.Origin, r.Lineage.Age = cmp.Or(p.claim.Origin, r.Lineage.Origin, r.Group.Cluster), max(r.Lineage.Age, p.claim.Age)
 	next := claim{Incarnation: max(r.Incarnation+1, machine.IncarnationAt(time.Now().UnixNano())), Backup: p.claim.Backup}
-	r.Lineage, err = a.takeOver(ctx, p.catalog, r.Group, r.Lineage, next)
+	r.Lineage, err = a.takeOver(ctx, p, r.Group, r.Lineage, next)
 	return r, err
 }

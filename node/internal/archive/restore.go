@@ -35,7 +35,7 @@ func (a *Archiver) seed(ctx context.Context) error {
 	}
 	previous, stopped := p.claim, time.Now()
 	if p.evidence.Held {
-		stopped = stopped.Add(forming.Heartbeat - p.evidence.Silent)
+		stopped = stopped.Add(p.evidence.Overrun() - p.evidence.Silent)
 	}
 	m, from, err := a.loadNewest(ctx, p.catalog, previous)
 	if err != nil {
@@ -62,7 +62,7 @@ func (a *Archiver) seed(ctx context.Context) error {
 	if from.name != "" {
 		lineage = forming.Lineage{Origin: cmp.Or(previous.Origin, from.cluster), Continues: cmp.Or(p.evidence.Group.Cluster, from.cluster), Age: previous.Age}
 	}
-	if lineage, err = a.takeOver(ctx, p.catalog, group, lineage, claim{Incarnation: next, Backup: from.name}); err != nil {
+	if lineage, err = a.takeOver(ctx, p, group, lineage, claim{Incarnation: next, Backup: from.name}); err != nil {
 		return err
 	}
 	a.cfg.Replica.Inherit(group, lineage)
@@ -114,7 +114,8 @@ func (a *Archiver) loadNewest(ctx context.Context, c catalog, previous claim) (*
 	}
 	for _, f := range c.backups {
 		if unusable != nil && !a.cfg.AllowOlder {
-			return nil, f, fmt.Errorf("%w; put an intact copy in its place, or set Backups.AllowOlder (--backup-allow-older) to lose the writes since %s",
+			return nil, f, fmt.Errorf("%w; put an intact copy in its place, or lose the writes since %s: "+
+				"stop all nodes (scale to zero), and then start them with Backups.AllowOlder (--backup-allow-older)",
 				unusable, f.taken.Format(time.RFC3339))
 		}
 		if unusable != nil && a.known().err == nil {

@@ -97,7 +97,7 @@ func (a *Archiver) prune(ctx context.Context, c catalog, keep backup.Retention, 
 	newest := a.known().newest
 	older := slices.DeleteFunc(c.backups, func(f file) bool { return f.name >= newest.name })
 	claims := slices.DeleteFunc(c.claims, func(f file) bool { return f.generation >= newest.generation })
-	for _, f := range append(expired(append([]file{newest}, older...), keep), claims...) {
+	for _, f := range slices.Concat(expired(append([]file{newest}, older...), keep), claims, c.reservationsBefore(newest.generation)) {
 		if f.name == spared.name {
 			continue
 		}
@@ -127,15 +127,19 @@ func (a *Archiver) tooSlow(took time.Duration) bool {
 // finalPatience is how long Leave retries for a caller without a time limit.
 const finalPatience = time.Minute
 
-// Leave takes the final backup if the cluster may end with this node. It is called after the node has
-// tried to hand over its vote. With limited, it retries until ctx ends.
+// Leave takes the final backup if the cluster may end with this node, and otherwise calls saveParting. It is
+// called after the node has tried to hand over its vote. With limited, it retries until ctx ends.
 func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	if a.cfg.Store == nil {
 		return nil
 	}
 	sealed, complete := a.cfg.Replica.Seal()
 	p := a.cfg.Replica.Position()
-	if !sealed && !p.Leaderless || p.Unseeded {
+	if p.Unseeded {
+		return nil
+	}
+	if !sealed && (!p.Leaderless || p.Removed) {
+		a.saveParting(ctx)
 		return nil
 	}
 	a.Close()

@@ -16,6 +16,7 @@ import (
 // predecessor is the group that has used the folder last, as one look has shown it.
 type predecessor struct {
 	catalog
+	owner    owner
 	claim    claim // zero if there is none
 	evidence forming.Claim
 }
@@ -52,7 +53,7 @@ func (a *Archiver) lookAtPredecessor(ctx context.Context, skip forming.Group) (p
 			return p, err
 		}
 		if p.evidence.Group = c.group(f.owner); p.evidence.Group != skip {
-			p.claim = c
+			p.owner, p.claim = f.owner, c
 			return p, a.watchPredecessor(ctx, f.owner, &p)
 		}
 	}
@@ -71,7 +72,7 @@ func (a *Archiver) watchPredecessor(ctx context.Context, o owner, p *predecessor
 	}
 	const advice = "check Join and the network if this node should be part of it; otherwise give each cluster its own Cluster name or store"
 	e := &p.evidence
-	e.Held, e.Lease = true, p.claim.Lease
+	e.Held, e.Lease, e.Strict = true, p.claim.Lease, p.claim.Strict
 	members := a.cfg.Replica.Ask(ctx, p.claim.Members)
 	a.update(func(s *state) {
 		if s.predecessor.see(o, p.claim) {
@@ -130,9 +131,14 @@ var errRace = errors.New("another cluster of the same name has written to the ba
 
 // takeOver claims a generation above all in before for a group, and returns the lineage with that generation.
 // Each group writes its claim before it looks for those of others, so of two that start together at most one
-// succeeds. The claim must be listed and read back: a store that shows nothing may only seem to be empty.
-func (a *Archiver) takeOver(ctx context.Context, before catalog, g forming.Group, l forming.Lineage, c claim) (forming.Lineage, error) {
-	l.Generation, l.Claimed = max(l.Generation, before.generation()+1), true
+// succeeds; with conditional writes, only one gets that far. The claim must be listed and read back: a store
+// that shows nothing may only seem to be empty.
+func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.Group, l forming.Lineage, c claim) (forming.Lineage, error) {
+	generation, err := a.reserve(ctx, before.catalog, g, max(l.Generation, before.generation()+1))
+	if err != nil {
+		return l, err
+	}
+	l.Generation, l.Claimed = generation, true
 	own := owner{generation: l.Generation, cluster: g.Cluster}
 	if err := a.writeClaim(ctx, own, c.describing(g, l)); err != nil {
 		return l, err
@@ -151,8 +157,12 @@ func (a *Archiver) takeOver(ctx context.Context, before catalog, g forming.Group
 	case stored.group(own) != g:
 		return l, errRace
 	}
-	if _, other := after.latest(g.Cluster); other.generation >= own.generation || after.generation() > own.generation || after.newest().name != before.newest().name {
+	if _, other := after.latest(g.Cluster); other.generation >= own.generation || after.generation() > own.generation ||
+		after.claimedSince(before.catalog, own) || after.newest().name != before.newest().name {
 		return l, errors.Join(errRace, a.folder.delete(ctx, own.claimName()))
+	}
+	if err := a.stillSilent(ctx, before); err != nil {
+		return l, errors.Join(err, a.folder.delete(ctx, own.claimName()))
 	}
 	a.update(func(s *state) { s.owner, s.reserved = own, c.Incarnation })
 	return l, nil

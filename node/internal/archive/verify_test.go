@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/node/backup"
@@ -22,8 +23,15 @@ type soleVoter struct{ localstate.Replica }
 
 func (soleVoter) Position() localstate.Position { return localstate.Position{Cluster: 1, Leads: true} }
 func (soleVoter) Changed() <-chan struct{}      { return nil }
-func (soleVoter) OnLoss(localstate.Consult)     {}
+func (soleVoter) UseStore(localstate.Store)     {}
 func (soleVoter) Seal() (sealed, complete bool) { return true, true }
+
+func (soleVoter) Suspension() error                      { return nil }
+func (soleVoter) Members() ([]string, time.Duration)     { return nil, 0 }
+func (soleVoter) Inherit(forming.Group, forming.Lineage) {}
+func (soleVoter) Standing() forming.Standing {
+	return forming.Standing{Group: forming.Group{Cluster: 1}}
+}
 
 // faultyBuild stands for a build that can lose the ability to decode what it writes.
 type faultyBuild struct {

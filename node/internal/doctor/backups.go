@@ -26,6 +26,16 @@ func (e *examination) restorer() *nodeView {
 	return nil
 }
 
+// suspension says why a strict cluster serves no calls, or returns "".
+func (e *examination) suspension() string {
+	for _, v := range e.backupViews() {
+		if v.Backups.Suspended != "" {
+			return v.Backups.Suspended
+		}
+	}
+	return ""
+}
+
 // restoring asks the leader, after a wait under ctx has timed out, whether a restore is the cause.
 func (d *Doctor) restoring(ctx context.Context) bool {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {

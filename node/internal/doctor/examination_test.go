@@ -81,9 +81,12 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"warning backup_failed: b cannot use":             func(e *examination) { withBackups(e, 4, 0).Err = "denied" },
 		"error backup_old: No backup has been saved":      func(e *examination) { withBackups(e, 4, time.Hour) },
 		"warning backup_settings: c, d are voting or":     func(e *examination) { withBackups(e, 2, 0); e.Members[3].Role = RoleStandby },
-		"warning backup_overdue: The leader's backups":    func(e *examination) { withBackups(e, 4, 0).StandsIn = true },
-		"warning backup_slow: A backup takes":             func(e *examination) { withBackups(e, 4, 0).TooSlow = true },
-		"error restore: All calls wait until b":           func(e *examination) { withBackups(e, 3, time.Hour).Restoring, e.NoQuorum = true, errors.New("timeout") },
+		"error claim: All calls wait: the cluster is strict": func(e *examination) {
+			e.NoQuorum, withBackups(e, 4, 0).Suspended = consensus.ErrNoQuorum, "the cluster is strict"
+		},
+		"warning backup_overdue: The leader's backups": func(e *examination) { withBackups(e, 4, 0).StandsIn = true },
+		"warning backup_slow: A backup takes":          func(e *examination) { withBackups(e, 4, 0).TooSlow = true },
+		"error restore: All calls wait until b":        func(e *examination) { withBackups(e, 3, time.Hour).Restoring, e.NoQuorum = true, errors.New("timeout") },
 		"error storage_blocked: A file operation of b fails and is being retried: too many open files.": func(e *examination) {
 			e.views[1].Raft.StorageBlocked = "too many open files"
 		},

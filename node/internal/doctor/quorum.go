@@ -20,6 +20,11 @@ func (e *examination) checkQuorum() {
 			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, hidden(cmp.Or(v.Backups.Err, "the restore is under way")))
 		return
 	}
+	if why := e.suspension(); why != "" {
+		e.report(Error, "claim", "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself.",
+			"All calls wait: %s.", hidden(why))
+		return
+	}
 	says, led := "", ""
 	for _, v := range e.views {
 		if v.err == nil && v.Err == "" && v.NotReady != "" && says == "" && (!strings.Contains(v.NotReady, "Recover") || len(e.refusingAddrs())+len(e.refused) == 0) {

@@ -1,0 +1,84 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/localstate"
+)
+
+// askSuspension is the time between two questions to a leader that refuses this node's calls.
+const askSuspension = 250 * time.Millisecond
+
+// Gate implements localstate.Replica.
+func (s localState) Gate() localstate.Gate {
+	if v := s.e.replica(); v != nil {
+		return v.Gate()
+	}
+	return nil
+}
+
+// StepDown implements localstate.Replica.
+func (s localState) StepDown() {
+	if v := s.e.replica(); v != nil {
+		v.StepDown()
+	}
+}
+
+// Suspension implements localstate.Replica.
+func (s localState) Suspension() error { return s.e.suspension() }
+
+// suspension says why the leader serves no calls although it has a quorum. It is nil if this node knows of
+// no such reason.
+func (e *Engine) suspension() error {
+	leader, reason := e.cfg.Name, ""
+	if v := e.replica(); v != nil && v.Leader() != nil {
+		reason = v.Suspension()
+	} else if told := e.suspendedBy.Load(); told != nil && e.driver.Linked() {
+		leader, reason = told.leader, told.reason
+	}
+	if reason == "" {
+		return nil
+	}
+	return fmt.Errorf("the cluster is strict, and serves no calls until its leader, %s, has confirmed its claim in the backup store: %s", leader, reason)
+}
+
+// suspensionReport is a leader's answer to voter.MethodSuspension.
+type suspensionReport struct{ leader, reason string }
+
+// followSuspension asks the leader for its reason while it refuses this node's calls or reads, until ctx ends.
+func (e *Engine) followSuspension(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed, v := e.changed(), e.member()
+		if e.suspendedBy.Load() == nil && (v == nil || !v.OutOfTouch()) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-changed:
+				continue
+			case <-e.driver.Refused():
+			}
+		}
+		e.suspendedBy.Store(e.askForSuspension(ctx))
+		_ = mailbox.Sleep(ctx, askSuspension)
+	}
+}
+
+// askForSuspension returns nil unless another node leads, and says that it serves no calls.
+func (e *Engine) askForSuspension(ctx context.Context) *suspensionReport {
+	l := e.driver.RemoteLink()
+	if l == nil || l.Relayed {
+		return nil
+	}
+	ctx, cancel := e.requestContext(ctx)
+	defer cancel()
+	reason, err := e.cfg.Transport.Call(ctx, l.Name, voter.MethodSuspension, e.seatRequest(0))
+	if err != nil || len(reason) == 0 {
+		return nil
+	}
+	return &suspensionReport{l.Name, display.Text(string(reason))}
+}
