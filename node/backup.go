@@ -205,6 +205,11 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+	if to.Version < version.Fourth { // its replicas do not allow for revisions that are ahead of their tokens
+		if res, err := a.node.engine.Client().Query(ctx, &command.Query{Kind: command.QueryLock, Space: command.SpaceLock, Name: "restore"}); err == nil {
+			m.Exceed(command.IncarnationOf(res.Rev), 0)
+		}
+	}
 	backup, err := m.IntoBackup(to)
 	if err != nil {
 		return fmt.Errorf("restore: %w", &BackupError{err.Error()})

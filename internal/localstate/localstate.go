@@ -4,10 +4,12 @@ package localstate
 import (
 	"context"
 	"io"
+	"iter"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Position describes a replica. It is zero on a node without one.
@@ -15,6 +17,7 @@ type Position struct {
 	Cluster uint64      // identifies the bootstrap
 	Index   uint64      // of the last applied entry
 	Rev     command.Rev // of the last change
+	Base    uint64      // above which tokens and IDs have been issued since the last restore
 	Current time.Time   // all that was committed before this time is applied; zero if unknown
 	Voters  int         // their number, as far as the replica has applied changes
 
@@ -44,13 +47,13 @@ type Replica interface {
 	// Fetch is Copy for the replica of the named node, on behalf of a user: permissions apply.
 	Fetch(ctx context.Context, node string, to func(index uint64, rev command.Rev, size int64) (io.Writer, error)) error
 
-	// SeedVersion returns the cluster version of the new cluster that this node leads. Seed raises it to
-	// that of the backup if necessary.
-	SeedVersion(ctx context.Context) int
+	// SeedVersion returns the cluster version with which the new cluster that this node leads is to start:
+	// that of its backup or, for a backupVersion of 0, the highest that its members support.
+	SeedVersion(ctx context.Context, backupVersion int) int
 
-	// Seed restores a backup, as machine.Backup encodes it, as the first state of the cluster that this
-	// node leads. It fails if the cluster has a state already.
-	Seed(ctx context.Context, backup []byte) error
+	// Seed raises the cluster that this node leads to a version, and restores the pieces of a backup as its
+	// first state. It fails if the cluster has a state already.
+	Seed(ctx context.Context, version int, pieces iter.Seq[*command.Restore]) error
 
 	// Explain says why Seed has not succeeded yet, for the errors of calls that wait.
 	Explain(reason string)
@@ -100,12 +103,14 @@ type Remains struct {
 	Group   forming.Group   // that is to continue it
 	Lineage forming.Lineage // of that group; Origin is 0 until a state is found
 
-	State   []byte    // as machine.Machine.Encode returns it; nil if there is none
+	// State returns the state, which the caller may change. It is nil if there is none. It is a function
+	// so that a large state is copied only if it is the newest.
+	State   func(context.Context) (*machine.Machine, error)
 	Source  string    // of State, for the log
 	Current time.Time // State has all that was committed before this time
 
-	// Index and Incarnation are the highest that the cluster is known to have reached.
-	Index, Incarnation uint64
+	// Index, Incarnation and Base are the highest that the cluster is known to have reached; see machine.Machine.Exceed.
+	Index, Incarnation, Base uint64
 }
 
 // Store is a backup store, as a node sees it that may continue a cluster that has lost its majority.

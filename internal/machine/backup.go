@@ -130,13 +130,10 @@ func (m *Machine) Regroup(index, term uint64, clusterVersion uint8, wall int64, 
 	return nil
 }
 
-// RestoreSelf is RestoreOver for a cluster that may have issued any number of the incarnation after.
-func (m *Machine) RestoreSelf(after uint64) error { return m.RestoreOver(after, 0, 0) }
-
-// RestoreOver restores the state over itself, because later entries may have been acknowledged and
+// RestoreSelf restores the state over itself, because later entries may have been acknowledged and
 // lost. Numbers continue above its own and those that [Machine.Exceed] describes. All sessions end, each
 // a whole lease after the last renewal that may be lost, which is at least elapsed ago.
-func (m *Machine) RestoreOver(incarnation, base uint64, elapsed time.Duration) error {
+func (m *Machine) RestoreSelf(incarnation, base uint64, elapsed time.Duration) error {
 	m.arrival.drop()
 	m.history.restart(m.LastRev)
 	old, err := m.passKeysToCopy(nil)

@@ -55,8 +55,8 @@ func TestANewClusterExceedsTheNumbersOfOneThatWasRestoredManyTimes(t *testing.T)
 		restore func(c *bulk, backup []byte)
 	}{
 		{"restore", version.Fourth, func(c *bulk, backup []byte) { require.Equal(t, command.OK, c.bringBackup(backup).Code) }},
-		{"lost majority", version.Fourth, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreOver(0, 0, 0)) }},
-		{"lost majority at version 3", version.Third, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreOver(0, 0, 0)) }},
+		{"lost majority", version.Fourth, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreSelf(0, 0, 0)) }},
+		{"lost majority at version 3", version.Third, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreSelf(0, 0, 0)) }},
 	}
 	for _, way := range ways {
 		for _, pause := range []time.Duration{100 * time.Millisecond, 4 * time.Second} {
@@ -108,7 +108,7 @@ func TestARestoreExceedsUnrecordedNumbersWhateverTheClockSays(t *testing.T) {
 func TestAClaimWithoutABaseReservesItsWholeIncarnation(t *testing.T) {
 	c := startFromClock(t, version.Fourth, lateInTheHour)
 	claimed := c.m.Incarnation
-	require.NoError(t, c.m.RestoreOver(claimed, 0, 0))
+	require.NoError(t, c.m.RestoreSelf(claimed, 0, 0))
 	require.Greater(t, c.m.Base(), claimed<<command.CounterBits|table.CounterMask)
 }
 
@@ -116,7 +116,7 @@ func TestABackupForVersionThreeContinuesAboveItsRevisions(t *testing.T) {
 	c := startFromClock(t, version.Third, lateInTheHour)
 	for range 3 {
 		c.pass(time.Second)
-		require.NoError(t, c.m.RestoreOver(0, 0, 0))
+		require.NoError(t, c.m.RestoreSelf(0, 0, 0))
 	}
 	before := c.m.Rev()
 	c.other = c.openFor("restorer", time.Hour)

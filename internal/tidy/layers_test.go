@@ -54,8 +54,8 @@ func TestCodeThatOnlyTalksToTheClusterDoesNotDependOnTheStateMachine(t *testing.
 			importers = append(importers, f.room)
 		}
 	}
-	// These keep a replica of the state, except for node and its archive, which read backups, and two packages for tests.
-	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node", "node/internal/archive", "internal/aged", "internal/bugtest"}, importers)
+	// These keep a replica of the state, except for node and its archive, which read backups, localstate, which passes a state on, and two packages for tests.
+	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node", "node/internal/archive", "internal/localstate", "internal/aged", "internal/bugtest"}, importers)
 
 	for _, dir := range []string{"consensus/internal/client", "consensus/internal/protocol", "internal/permit"} {
 		paths := dependencies(files, dir)

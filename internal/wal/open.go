@@ -31,6 +31,11 @@ func IsFirst(meta *raftpb.SnapshotMetadata) bool { return meta.GetIndex() == fir
 
 // CreateAt is [Create] with a snapshot of the given index, term and body.
 func CreateAt(opts Options, conf *raftpb.ConfState, at, term uint64, body []byte) (*Log, error) {
+	return CreateFrom(opts, conf, at, term, func(w io.Writer) error { _, err := bytes.NewReader(body).WriteTo(w); return err })
+}
+
+// CreateFrom is [CreateAt] with a body that write supplies in pieces.
+func CreateFrom(opts Options, conf *raftpb.ConfState, at, term uint64, write func(io.Writer) error) (*Log, error) {
 	if err := opts.complete(); err != nil {
 		return nil, err
 	}
@@ -49,7 +54,7 @@ func CreateAt(opts Options, conf *raftpb.ConfState, at, term uint64, body []byte
 	if l.mark.conf, err = proto.Marshal(conf); err != nil {
 		return nil, l.uncreated(err)
 	}
-	if err := l.writeSnapshot(&l.mark, func(w io.Writer) error { _, err := bytes.NewReader(body).WriteTo(w); return err }); err != nil {
+	if err := l.writeSnapshot(&l.mark, write); err != nil {
 		return nil, l.uncreated(err)
 	}
 	l.hard = hardState{term: term, commit: at}

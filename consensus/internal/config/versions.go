@@ -18,7 +18,8 @@ type Versions struct {
 	known atomic.Int32 // the highest committed version that this node has seen; 0 if none
 
 	// Fresh is true if this process started without a cluster, until it sees a node that keeps the
-	// cluster at its version. A cluster that such a node has bootstrapped has no build to roll back to.
+	// cluster at its version. A cluster that such a node has bootstrapped has no build to roll back to,
+	// unless it is restored from a backup.
 	Fresh atomic.Bool
 }
 

@@ -85,7 +85,7 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	}
 	dir, fsys := cfg.Dir, cfg.FS
 	if dir == "" {
-		dir, fsys = "memory", vfs.NewMem()
+		dir, fsys = "memory", vfs.NewVolatile()
 	}
 	if fsys == nil {
 		fsys = vfs.OS()

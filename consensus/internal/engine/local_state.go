@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
@@ -66,16 +67,16 @@ func (s localState) Fetch(ctx context.Context, node string, to func(uint64, comm
 	return client.CopyStale(ctx, s.e.client, node, func() error { return s.Copy(ctx, to) }, to)
 }
 
-func (s localState) SeedVersion(ctx context.Context) int {
+func (s localState) SeedVersion(ctx context.Context, backupVersion int) int {
 	if v := s.e.replica(); v != nil {
-		return v.SeedVersion(ctx)
+		return v.SeedVersion(ctx, backupVersion)
 	}
-	return 0
+	return backupVersion
 }
 
-func (s localState) Seed(ctx context.Context, backup []byte) error {
+func (s localState) Seed(ctx context.Context, version int, pieces iter.Seq[*command.Restore]) error {
 	if v := s.e.replica(); v != nil {
-		return v.Seed(ctx, backup)
+		return v.Seed(ctx, version, pieces)
 	}
 	return errNoReplica
 }

@@ -1,12 +1,10 @@
 package engine
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -152,10 +150,12 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) erro
 	if err != nil {
 		return err
 	}
-	next, err := e.server.PrepareRevival(e.founder.Genesis(), from, d.reports)
+	next, err := e.server.PrepareRevival(ctx, e.founder.Genesis(), from, d.reports)
 	if err != nil {
 		return err
 	}
+	empty := from.State == nil
+	from.State = nil // it would keep the old replica in memory
 	last, err := e.takeCensus(ctx, true)
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) erro
 		return err
 	}
 	e.campaign()
-	if from.State == nil {
+	if empty {
 		e.cfg.Logger.Error("consensus: the cluster continues with new voters, but no node has its state", "node", e.cfg.Name)
 	} else {
 		e.cfg.Logger.Warn("consensus: the cluster continues with new voters; writes that only the lost voters had are gone",
@@ -200,16 +200,9 @@ func (e *Engine) remains(ctx context.Context, d decision) (localstate.Remains, e
 		Lineage: forming.Lineage{Generation: d.Generation, Continues: lost.Group.Cluster},
 	}
 	if v := e.member(); v != nil && !v.Unseeded() {
-		var state bytes.Buffer
-		err := v.CopyApplied(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
-			own.Index, own.Incarnation = index, command.IncarnationOf(rev)
-			state.Grow(int(size))
-			return &state, nil
-		})
-		if err != nil {
-			return own, err
-		}
-		own.State, own.Source, own.Current = state.Bytes(), "the replica of this node", v.Position().Current
+		at := v.Position()
+		own.Index, own.Incarnation, own.Base = at.Index, command.IncarnationOf(at.Rev), at.Base
+		own.State, own.Source, own.Current = v.CloneApplied, "the replica of this node", at.Current
 		own.Lineage.Origin, own.Lineage.Age = cmp.Or(lost.Lineage.Origin, lost.Group.Cluster), lost.Lineage.Age
 	}
 	if store := e.backupStore.Load(); store != nil {

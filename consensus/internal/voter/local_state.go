@@ -1,11 +1,14 @@
 package voter
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -20,7 +23,7 @@ func (v *Voter) Position() localstate.Position {
 	}
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
-	p.Index, p.Rev = v.state.applied, v.state.rev
+	p.Index, p.Rev, p.Base = v.state.applied, v.state.rev, v.state.base
 	return p
 }
 
@@ -35,6 +38,22 @@ func (v *Voter) CopyApplied(ctx context.Context, to protocol.CopyTarget) error {
 		return err
 	}
 	return v.encode(ctx, view, func(size int64) (io.Writer, error) { return to(at.Index, at.Rev, size) })
+}
+
+// CloneApplied returns the state that CopyApplied writes, without holding its encoding in memory.
+func (v *Voter) CloneApplied(ctx context.Context) (m *machine.Machine, err error) {
+	r, w := io.Pipe()
+	var decoder sync.WaitGroup
+	copyErr := v.CopyApplied(ctx, func(_ uint64, _ command.Rev, size int64) (io.Writer, error) {
+		decoder.Go(func() {
+			m, err = machine.Load(r, size)
+			_ = r.CloseWithError(err)
+		})
+		return w, nil
+	})
+	_ = w.CloseWithError(copyErr)
+	decoder.Wait()
+	return m, cmp.Or(copyErr, err)
 }
 
 // Seal silences the replica for good. Every write that it has acknowledged is in a later CopyApplied.

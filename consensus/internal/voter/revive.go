@@ -1,8 +1,10 @@
 package voter
 
 import (
-	"bytes"
+	"context"
 	"errors"
+	"io"
+	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wal"
 )
 
@@ -32,15 +35,15 @@ func (v *Voter) VoterSets() [][]uint64 {
 type Revived struct {
 	ID          uint64 // of that voter
 	index, term uint64
-	state       []byte
+	state       *machine.Machine
 }
 
 // PrepareRevival builds that snapshot for this node. It changes nothing.
-func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, reports []forming.Report) (_ *Revived, err error) {
+func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from localstate.Remains, reports []forming.Report) (_ *Revived, err error) {
 	defer machine.Contain("the restart of a cluster that has lost its majority", &err)
 	m := machine.New()
 	if from.State != nil {
-		if m, err = machine.Load(bytes.NewReader(from.State), int64(len(from.State))); err != nil {
+		if m, err = from.State(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -64,21 +67,31 @@ func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, 
 		return nil, err
 	}
 	if !g.Seeded || m.Incarnation > 0 { // otherwise the leader seeds it, as in a new cluster
-		if err := m.RestoreSelf(from.Incarnation); err != nil {
+		// At version 3, Admin.Restore of an older build would repeat an incarnation of the revisions if the tokens
+		// stayed behind it. That risk is taken only where nothing but the clock keeps tokens increasing.
+		if m.Version() < version.Fourth && (!g.Seeded || from.Lineage.Claimed) {
+			from.Incarnation, from.Base = max(from.Incarnation, command.IncarnationOf(m.Rev())), 0
+		}
+		if err := m.RestoreSelf(from.Incarnation, from.Base, srv.cfg.ReviveAfter); err != nil {
 			return nil, err
 		}
 	}
-	r.state = m.Encode()
+	r.state = m
 	return r, nil
 }
 
-// CreateLog replaces the store's log by one that begins with the snapshot.
+// CreateLog replaces the store's log by one that begins with the snapshot. It can be called once.
 func (r *Revived) CreateLog(s *bootstrap.Store, g *founding.Genesis) error {
 	if err := s.DropLog(); err != nil {
 		return err
 	}
 	opts := wal.Options{FS: s.FS, Dir: s.LogDir(), Cluster: g.Hash(), RaftID: r.ID, SegmentBytes: 1 << 20}
-	log, err := wal.CreateAt(opts, &raftpb.ConfState{Voters: []uint64{r.ID}}, r.index, r.term, r.state)
+	view := r.state.Freeze()
+	r.state = nil // the replica decodes its own
+	log, err := wal.CreateFrom(opts, &raftpb.ConfState{Voters: []uint64{r.ID}}, r.index, r.term, func(w io.Writer) (err error) {
+		defer machine.Contain("snapshot encoding", &err)
+		return view.Encode(&sync.Mutex{}, func(int64) error { return nil }, func(piece []byte) error { _, err := w.Write(piece); return err })
+	})
 	if err != nil {
 		return err
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -36,22 +36,30 @@ func (v *Voter) accepts(p *protocol.Proposal) bool {
 	return !v.Unseeded() && !v.closed() || p.Op.LeaderOnly()
 }
 
-// SeedVersion returns the cluster version with which the new cluster starts, once its leader has chosen it.
-func (v *Voter) SeedVersion(ctx context.Context) int {
-	if o := v.office(); o != nil {
-		mailbox.Await(ctx, mailbox.Forever, o.versionSettled, o.over)
+// SeedVersion returns the cluster version with which the new cluster is to start. That is the version of its
+// backup, so that the build which wrote the backup can return until FinalizeAfter has passed. Without a
+// backup, which is version 0, it raises the cluster to the highest version that its members support.
+func (v *Voter) SeedVersion(ctx context.Context, backupVersion int) int {
+	if o := v.office(); o != nil && v.Unseeded() {
+		o.startsEmpty.Store(backupVersion == 0)
+		pending := func() bool { return ctx.Err() == nil && v.office() == o && v.versions.Cluster() < v.versions.Level }
+		for u := (&upgrader{voter: v, office: o, began: time.Now()}); pending() && u.hurries(); {
+			if u.step(ctx); pending() {
+				mailbox.Await(ctx, v.pace.Tick, o.over, nil)
+			}
+		}
 	}
-	return v.versions.Cluster()
+	return max(v.versions.Cluster(), backupVersion)
 }
 
-// Seed restores a backup as the first state of the cluster, and raises the cluster version if the
-// backup needs that.
-func (v *Voter) Seed(ctx context.Context, backup []byte) error {
+// Seed restores the pieces of a backup as the first state of the cluster. It first raises the cluster
+// version to need, which is at least that of the backup.
+func (v *Voter) Seed(ctx context.Context, need int, pieces iter.Seq[*command.Restore]) error {
 	o := v.office()
 	if o == nil || !v.Unseeded() {
 		return errSeedInterrupted
 	}
-	if need, have := int(backup[0]), v.SeedVersion(ctx); need > have {
+	if have := v.versions.Cluster(); need > have {
 		blockers, err := v.raiseVersion(ctx, o, need)
 		if err != nil {
 			return err
@@ -67,7 +75,7 @@ func (v *Voter) Seed(ctx context.Context, backup []byte) error {
 	}
 	s.session = command.SessionID(opened.N)
 	defer func() { _, _ = s.do(ctx, command.OpCloseSession, &command.CloseSession{}) }() // or it expires
-	for piece := range machine.Pieces(backup) {
+	for piece := range pieces {
 		if _, err := s.do(ctx, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{s.session}}); err != nil {
 			return err
 		}

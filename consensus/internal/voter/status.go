@@ -92,6 +92,7 @@ type publishedState struct {
 	mu            sync.Mutex
 	applied, hash uint64
 	rev           command.Rev
+	base          uint64
 }
 
 // publishState is called by whoever has just changed the machine.
@@ -99,7 +100,7 @@ func (v *Voter) publishState() {
 	applied, hash := v.machine.Applied(), v.machine.Hash()
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
-	v.state.applied, v.state.hash, v.state.rev = applied, hash, v.machine.Rev()
+	v.state.applied, v.state.hash, v.state.rev, v.state.base = applied, hash, v.machine.Rev(), v.machine.Base()
 	v.unseeded.Store(v.genesis.Seeded && v.machine.Incarnation == 0)
 }
 

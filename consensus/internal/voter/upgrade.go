@@ -57,12 +57,15 @@ func (u *upgrader) run(ctx context.Context) {
 	defer settle()
 	for ctx.Err() == nil && v.office() == u.office && v.versions.Cluster() < v.versions.Level {
 		changed := v.cfg.Roster.Changed()
-		u.step(ctx)
+		seeded := !v.Unseeded() // until then the version depends on the backup; see SeedVersion
+		if seeded {
+			u.step(ctx)
+		}
 		if v.versions.Cluster() >= v.versions.Level {
 			return
 		}
 		wait := time.Second
-		if u.bootstrapping() && time.Since(u.began) < config.VersionGrace(v.cfg.Pace) {
+		if seeded && u.hurries() {
 			wait = v.pace.Tick
 		} else {
 			settle()
@@ -71,11 +74,16 @@ func (u *upgrader) run(ctx context.Context) {
 	}
 }
 
+// hurries reports whether a new cluster still waits for its members to announce their builds.
+func (u *upgrader) hurries() bool {
+	return u.office.bootstrapping() && time.Since(u.began) < config.VersionGrace(u.voter.cfg.Pace)
+}
+
 // bootstrapping reports whether this process has bootstrapped the cluster and has seen no reason
-// to stay at an older version.
-func (u *upgrader) bootstrapping() bool {
-	v := u.voter
-	return v.versions.Fresh.Load() && v.genesis.Has(v.id)
+// to stay at an older version. A backup is such a reason, because the build that wrote it may return.
+func (o *office) bootstrapping() bool {
+	v := o.voter
+	return v.versions.Fresh.Load() && v.genesis.Has(v.id) && (!v.genesis.Seeded || o.startsEmpty.Load())
 }
 
 // step raises the version to the highest that all members support, if no node has blocked that
@@ -95,7 +103,7 @@ func (u *upgrader) step(ctx context.Context) {
 	if u.clearSince.IsZero() {
 		u.clearSince = time.Now()
 	}
-	if !u.bootstrapping() {
+	if !u.office.bootstrapping() {
 		// Raising the version cannot be undone, so the most cautious setting applies.
 		var wait time.Duration
 		for _, p := range members {
@@ -118,7 +126,7 @@ func (u *upgrader) step(ctx context.Context) {
 func (u *upgrader) blocked(found []outcome.Blocker) {
 	v := u.voter
 	u.clearSince = time.Time{}
-	if why := outcome.DescribeBlockers(found); !u.bootstrapping() && u.isNews(why) {
+	if why := outcome.DescribeBlockers(found); !u.office.bootstrapping() && u.isNews(why) {
 		v.cfg.Logger.Info("consensus: the cluster version cannot be raised yet",
 			"cluster_version", v.versions.Cluster(), "build_level", v.versions.Level, "blockers", why)
 	}
@@ -156,7 +164,7 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	if !v.versions.Fresh.Load() {
+	if !o.bootstrapping() && !v.Unseeded() {
 		v.cfg.Logger.Info("consensus: the cluster version is finalized; older builds cannot join", "cluster_version", to)
 	}
 	return nil, nil

@@ -135,6 +135,7 @@ type office struct {
 
 	// versionSettled is closed once this leader has raised the cluster version, or will not do so soon.
 	versionSettled chan struct{}
+	startsEmpty    atomic.Bool // this leader has found no backup for the new cluster
 
 	missing atomic.Pointer[[]string] // see Voter.MissingStandbys
 	opening atomic.Pointer[opening]  // see gate.go

@@ -31,8 +31,9 @@ var errDamagedClaim = errors.New("is damaged")
 type claim struct {
 	Time        time.Time   `json:"time"`
 	Leader      string      `json:"leader"`
-	Secret      string      `json:"secret_check"` // see secretCheck
-	Incarnation uint64      `json:"incarnation"`  // the highest in which it may have issued numbers
+	Secret      string      `json:"secret_check"`          // see secretCheck
+	Incarnation uint64      `json:"incarnation"`           // the highest in which it may have issued numbers
+	Base        uint64      `json:"base,omitempty,string"` // of its tokens and IDs; without it, they may be any of Incarnation
 	Revision    command.Rev `json:"revision,string"`
 	Backup      string      `json:"backup,omitempty"`  // the newest that it has written or restored
 	Stopped     bool        `json:"stopped,omitempty"` // Backup has every write that it acknowledged
@@ -120,6 +121,9 @@ func (a *Archiver) readClaim(ctx context.Context, o owner) (c claim, err error) 
 func (a *Archiver) ownClaim() claim {
 	p, s, self := a.cfg.Replica.Position(), a.known(), a.cfg.Replica.Standing()
 	c := claim{Incarnation: max(s.reserved, command.IncarnationOf(p.Rev)), Revision: p.Rev, Backup: cmp.Or(s.newest.name, s.inherited)}
+	if c.Incarnation == command.IncarnationOf(p.Rev) { // otherwise the restore that was claimed is not applied yet
+		c.Base = p.Base
+	}
 	c.Members, c.Lease = a.members()
 	return c.describing(self.Group, self.Lineage)
 }

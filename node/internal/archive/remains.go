@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -40,14 +41,17 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore
 			return r, err
 		}
 		if f.cluster == r.Group.Cluster && f.index > r.Index {
-			r.State, r.Source, r.Current, r.Incarnation = m.Encode(), a.folder.path(f.name), f.taken, m.Incarnation
+			r.State = func(context.Context) (*machine.Machine, error) { return m, nil }
+			r.Source, r.Current, r.Incarnation, r.Base = a.folder.path(f.name), f.taken, command.IncarnationOf(m.Rev()), m.Base()
 		}
 		r.Index = max(r.Index, p.newest().index)
 	}
 	if r.State == nil {
 		return r, nil
 	}
-	r.Incarnation = max(r.Incarnation, p.claim.Incarnation)
+	if p.claim.Incarnation > r.Incarnation {
+		r.Incarnation, r.Base = p.claim.Incarnation, p.claim.Base
+	}
 	r.Lineage.Origin, r.Lineage.Age = cmp.Or(p.claim.Origin, r.Lineage.Origin, r.Group.Cluster), max(r.Lineage.Age, p.claim.Age)
 	next := claim{Incarnation: max(r.Incarnation+1, machine.IncarnationAt(time.Now().UnixNano())), Backup: p.claim.Backup}
 	r.Lineage, err = a.takeOver(ctx, p, r.Group, r.Lineage, next)

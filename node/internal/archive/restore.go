@@ -22,7 +22,8 @@ func (a *Archiver) seed(ctx context.Context) error {
 		if machine.IncarnationAt(now) == 0 {
 			a.cfg.Logger.Warn("TokensFromClock has no effect, because the clock is not set: tokens and IDs may repeat", "clock", time.Now())
 		}
-		return a.restore(ctx, machine.Empty(version.Third, now), machine.Destination{})
+		to := machine.Destination{Version: max(a.cfg.Replica.SeedVersion(ctx, 0), version.Third)}
+		return a.restore(ctx, machine.Empty(version.Third, now), to)
 	}
 	a.update(func(s *state) { s.owner = owner{} })
 	if a.known().err == nil {
@@ -41,14 +42,19 @@ func (a *Archiver) seed(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	to := machine.Destination{Version: max(a.cfg.Replica.SeedVersion(ctx), m.Version())}
+	var backupVersion int
+	if from.name != "" {
+		backupVersion = m.Version()
+	}
+	to := machine.Destination{Version: a.cfg.Replica.SeedVersion(ctx, backupVersion), Succeeds: true}
 	if !a.awaitHolders(ctx, m, to, stopped) {
 		return ctx.Err()
 	}
 	a.update(func(s *state) { s.saveTime, s.inherited = previous.SaveTime, from.name })
 	// The restore begins the incarnation after the backup's. The claim records that before any number is issued.
-	next := max(max(m.Incarnation, previous.Incarnation)+1, machine.IncarnationAt(time.Now().UnixNano()))
-	m.Incarnation = next - 1
+	rev := m.Rev()
+	m.Exceed(previous.Incarnation, previous.Base)
+	next := m.NextIncarnation(time.Now().UnixNano())
 	if at := a.cfg.Replica.Position(); !at.Leads || !at.Unseeded {
 		return errors.New("the leader changed during the restore")
 	}
@@ -67,7 +73,6 @@ func (a *Archiver) seed(ctx context.Context) error {
 	}
 	a.cfg.Replica.Inherit(group, lineage)
 	a.update(func(s *state) { s.newest = from })
-	rev := m.Rev()
 	to.Elapsed = time.Since(stopped)
 	if err := a.restore(ctx, m, to); err != nil {
 		return err
@@ -78,13 +83,13 @@ func (a *Archiver) seed(ctx context.Context) error {
 
 // awaitHolders waits until the leases in m have run out, up to forming.MaxLease, and reports whether ctx is
 // still alive. The holders may have outlived the voters, and may have taken further locks after the backup.
-// A lock delay keeps only its own name taken. A cluster that is too old for that waits for the short
-// lock delays too.
+// A longer lease or a lock delay keeps only its own name taken. A cluster that is too old for that waits for
+// the short lock delays too, and frees the other names early.
 func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to machine.Destination, stopped time.Time) bool {
 	leases := m.HolderLeases(!to.KeepsDelays())
 	short, _ := slices.BinarySearch(leases, forming.MaxLease+1)
-	if short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
-		a.cfg.Logger.Warn("backups: locks with long leases are freed early, unless they have a lock delay and the cluster has version 4; only fencing protects against holders that still run",
+	if !to.KeepsDelays() && short < len(leases) && slices.Max(leases) > time.Since(stopped) && a.known().err == nil {
+		a.cfg.Logger.Warn("backups: locks with long leases or lock delays are freed early, because the backup is below cluster version 4; only fencing protects against holders that still run",
 			"longest_lease", slices.Max(leases))
 	}
 	if short == 0 {
@@ -99,11 +104,11 @@ func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to mach
 }
 
 func (a *Archiver) restore(ctx context.Context, m *machine.Machine, to machine.Destination) error {
-	encoded, err := m.IntoBackup(to)
+	pieces, err := m.IntoPieces(to)
 	if err != nil {
 		return err
 	}
-	return a.cfg.Replica.Seed(ctx, encoded)
+	return a.cfg.Replica.Seed(ctx, to.Version, pieces)
 }
 
 // loadNewest returns the state to restore, and its file. That is zero if the store has never had a backup.
@@ -146,7 +151,7 @@ func (a *Archiver) load(ctx context.Context, f file) (m *machine.Machine, err er
 	if data.size != f.size {
 		return nil, fmt.Errorf("read %s: the backup store lists %d bytes, and returned %d", a.folder.path(f.name), f.size, data.size)
 	}
-	plain, err := Decrypt(data.reader(), a.cfg.Keys)
+	plain, err := Decrypt(data.drain(), a.cfg.Keys)
 	if err == nil {
 		m, err = a.cfg.Load(plain)
 	}

@@ -1,0 +1,149 @@
+package archive_test
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node"
+)
+
+// singleAtLevel is single for an older build.
+func (f *fleet) singleAtLevel(level int) *node.Node {
+	f.Helper()
+	cfg := f.cfg
+	cfg.Name, cfg.Listen = fmt.Sprint("n", len(f.started)), fmt.Sprintf("127.0.0.%d:7946", len(f.started)+1)
+	env := seam.Env{BuildLevel: level, Listen: func(addr string) (net.PacketConn, error) { return f.network.Listen(addr) }}
+	n, err := node.Start(seam.With(f.Context(), env), cfg)
+	require.NoError(f, err)
+	f.started = append(f.started, n)
+	return f.ready(n)[0]
+}
+
+func (f *fleet) clusterStatus(n *node.Node) node.Status {
+	f.Helper()
+	status, err := n.Status(f.Context())
+	require.NoError(f, err)
+	return status
+}
+
+// incarnation returns that of the cluster's revisions.
+func (f *fleet) incarnation(n *node.Node) uint64 {
+	f.Helper()
+	f.put(n, "v")
+	e, err := n.KV("").Get(f.within(time.Minute), "k")
+	require.NoError(f, err)
+	return command.IncarnationOf(command.Rev(e.Rev))
+}
+
+func TestARestoredClusterStaysAtTheVersionOfItsBackupUntilFinalizeAfter(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.cfg.FinalizeAfter = 20 * time.Second
+		for _, level := range []int{version.Second, version.Newest, version.Second} { // a deploy, and its rollback
+			n := f.singleAtLevel(level)
+			time.Sleep(10 * time.Second)
+			require.Equal(f, version.Second, f.clusterStatus(n).ClusterVersion)
+			f.leave(n)
+		}
+		n := f.single()
+		time.Sleep(22 * time.Second)
+		require.Equal(f, version.Newest, f.clusterStatus(n).ClusterVersion)
+		require.Contains(f, f.log.String(), "the cluster version is finalized")
+	})
+}
+
+func TestAStoreWithoutABackupGivesTheNewestVersionAtOnce(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.store.delay = 2 * time.Second // longer in all than a new cluster waits for its members
+		require.Equal(f, version.Newest, f.clusterStatus(f.single()).ClusterVersion)
+	})
+}
+
+func TestTheTimeThatANewClusterWaitsForItsStoreDoesNotFinalizeIt(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		f.cfg.FinalizeAfter = 5 * time.Second
+		f.crash(f.singleAtLevel(version.Second)) // the next cluster waits for its claim
+		require.Equal(f, version.Second, f.clusterStatus(f.single()).ClusterVersion)
+	})
+}
+
+func TestNeitherANewLeaderNorALostMajorityFinalizesARestoredCluster(t *testing.T) {
+	testsize.Medium(t)
+	inBubble(t, func(f *fleet) {
+		f.leave(f.singleAtLevel(version.Third))
+		f.store.with(func() { f.store.delay = time.Second })
+		nodes := f.launch(3)
+		changeLeader := func() {
+			leader := f.clusterStatus(nodes[0]).Leader
+			for _, n := range nodes {
+				if n.Name() == leader {
+					f.network.Isolate(n.Addr())
+				}
+			}
+			time.Sleep(3 * time.Second)
+			f.network.Heal()
+		}
+		time.Sleep(3 * time.Second)
+		changeLeader() // during the restore
+		f.store.with(func() { f.store.delay = 0 })
+		f.ready(nodes...)
+		changeLeader()
+		require.Equal(f, version.Third, f.clusterStatus(f.ready(nodes...)[0]).ClusterVersion)
+		f.replace(nodes, 1, 2)
+		f.ready(nodes...)
+		time.Sleep(5 * time.Second)
+		require.Equal(f, version.Third, f.clusterStatus(nodes[0]).ClusterVersion)
+	})
+}
+
+func TestTokensFromTheClockIncreaseAfterALostMajorityAndARestart(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	for name, finalizeAfter := range map[string]time.Duration{"newest version": 0, "version 3": node.FinalizeManually} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(f *fleet) {
+				f.cfg.Backups, f.cfg.TokensFromClock, f.cfg.FinalizeAfter = node.BackupConfig{}, true, finalizeAfter
+				nodes := f.ready(f.launch(3)...)
+				var numbers fence
+				numbers.check(f, nodes[0])
+				var saved bytes.Buffer
+				require.NoError(f, nodes[0].Admin().Snapshot(f.Context(), &saved))
+				f.replace(nodes, 1, 2)
+				numbers.check(f, f.ready(nodes...)[1])
+				lastSeen := numbers
+
+				before := f.incarnation(nodes[1])
+				require.NoError(f, nodes[1].Admin().Restore(f.within(time.Minute), &saved))
+				require.Greater(f, f.incarnation(nodes[1]), before, "revisions show the restore")
+				if numbers.check(f, nodes[1]); finalizeAfter == 0 { // at version 3, that restore is an hour ahead
+					lastSeen = numbers
+				}
+				f.crash(nodes...)
+				time.Sleep(time.Second)
+				lastSeen.check(f, f.single())
+			})
+		})
+	}
+}
+
+func TestNumbersIncreaseWhenTheStoreIsEmptiedAfterSeveralRestores(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		var numbers fence
+		for _, end := range []func(...*node.Node){f.leave, f.crash, f.leave, f.leave} {
+			n := f.single()
+			numbers.check(f, n)
+			time.Sleep(time.Second)
+			end(n)
+		}
+		f.store.with(func() { clear(f.store.objects) })
+		numbers.check(f, f.single())
+	})
+}
