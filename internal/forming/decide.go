@@ -60,12 +60,17 @@ func (e *Evidence) running(voters []Report) error {
 	if len(voters) == 0 && len(e.Nodes) > 0 {
 		return errors.New("no node can vote")
 	}
-	up := e.processes()
+	up, best := e.processes(), bestSource(voters)
+	var newest uint64
+	for _, r := range voters {
+		newest = max(newest, r.Index)
+	}
 	for _, r := range voters {
 		if r.Veto != "" {
 			return fmt.Errorf("%s %s", r.Self.Name, r.Veto)
 		}
-		if e.Bootstrap == nil && r.Source == bestSource(voters) && hasQuorum(r.Voters, up) {
+		// A replica that has missed a change of the voters may count a majority that will never elect it.
+		if e.Bootstrap == nil && r.Source == best && r.Index == newest && hasQuorum(r.Voters, up) {
 			return ErrQuorum
 		}
 	}

@@ -26,7 +26,10 @@ func TestTheNewestSurvivorContinues(t *testing.T) {
 		"confirmed":                  func(r []Report) { r[2].Members[0].Addr, r[0].Confirmed = "D", []string{"A", "B", "C"} },
 		"a voter that is not listed": func(r []Report) { r[2].Seeds = []string{"B", "C"} },
 		"a joint change":             func(r []Report) { r[2].Voters = append(r[2].Voters, []uint64{3}) },
-		"a client's say":             func(r []Report) { r[0].NonVoter, r[0].Index, r[0].Veto = true, 9, "objects" },
+		"a replica with old voters": func(r []Report) {
+			r[0].Source, r[0].Index, r[0].Voters = FromReplica, 6, [][]uint64{{4, 2, 3}}
+		},
+		"a client's say": func(r []Report) { r[0].NonVoter, r[0].Index, r[0].Veto = true, 9, "objects" },
 	} {
 		reports := lostMajority()
 		change(reports)
