@@ -74,14 +74,14 @@ func Meet(own, other Standing, asked bool) Verdict {
 		return verdictIf(other.Leaderless == 0 && compareGroups(own.Group, other.Group) > 0, StopGroup)
 	case !other.Serves():
 		// The state of a group without a quorum is worth more than a group that has just started empty.
-		return verdictIf(own.Serves() && other.stranded() && shelters(other, own, NewcomerAge), StopGroup)
+		return verdictIf(own.Serves() && other.stranded() && (shelters(other, own, NewcomerAge) || replaces(other, own)), StopGroup)
 	case own.Group.Cluster == other.Group.Cluster && own.Group.Epoch < other.Group.Epoch && !own.HasState:
 		return verdictIf(own.Unseeded, Rejoin) // a client follows the higher term by itself
 	case own.Unseeded:
 		return StopGroup
 	case own.Serves():
 		return verdictIf(outranks(other, own, asked), StopGroup)
-	case !own.stranded() || shelters(own, other, NewcomerAge+time.Minute):
+	case !own.stranded() || shelters(own, other, NewcomerAge+time.Minute) || replaces(own, other):
 		return Stay
 	case own.Group.Cluster == other.Group.Cluster && own.Group.Epoch < other.Group.Epoch:
 		return Rejoin
@@ -114,21 +114,34 @@ func shelters(old, newcomer Standing, maxAge time.Duration) bool {
 		old.Lineage.Age > newcomer.Lineage.Age && newcomer.Lineage.Age < maxAge
 }
 
+// replaces reports whether a has a state whose claim makes b give way, with or without a leader. The network
+// must agree with the store on that, or both groups would stop.
+func replaces(a, b Standing) bool {
+	return a.HasState && a.Lineage.Claimed && b.Lineage.Claimed && related(a, b) && compareGenerations(a, b) > 0
+}
+
 // Arbitrate returns what the replica own does about the claim of another group in its store, where it is the
 // latest. claim has that group and its lineage, and live says that it was seen to change.
 //
 // A later generation of the same lineage has replaced this group, whether it still runs or not, because it
-// may have issued higher tokens. Any other claim counts only while it is live, so that old files stop nothing.
+// may have issued higher tokens. Any other claim stops a group only while it is live, so that old files stop nothing.
+// A newcomer that has ended, perhaps by giving way, does not keep the store.
+//
+// Two origins on one store are at least ClaimSilence apart, which in time is no longer clearly older. Then only
+// the leaders compare their ages. The age in a live claim is up to a Heartbeat too low.
 func Arbitrate(own, claim Standing, live bool) Verdict {
+	lead := own.Lineage.Age - claim.Lineage.Age
+	older := clearlyOlder(own, claim) || own.Leads && lead > 2*Heartbeat
+	younger := clearlyOlder(claim, own) || own.Leads && lead < -Heartbeat
 	switch kin := related(own, claim); {
 	case own.Durable || !own.HasState || !own.Lineage.Claimed || !claim.Lineage.Known():
 		return Stay
 	case kin && compareGenerations(claim, own) > 0 && own.Group.Cluster == claim.Group.Cluster:
 		return verdictIf(own.Serves(), StopGroup) // without a leader, it may be about to join that group
-	case kin && compareGenerations(claim, own) > 0, !kin && live && clearlyOlder(claim, own):
+	case kin && compareGenerations(claim, own) > 0, !kin && live && younger:
 		return StopGroup
 	}
-	return verdictIf(own.Serves() && (related(own, claim) || live && clearlyOlder(own, claim)), Prevail)
+	return verdictIf(own.Serves() && (related(own, claim) || older && (live || claim.Lineage.Age < NewcomerAge)), Prevail)
 }
 
 func related(a, b Standing) bool {
