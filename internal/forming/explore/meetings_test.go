@@ -1,0 +1,341 @@
+package explore
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/forming"
+)
+
+// These tests try each pair of standings against the table "When two groups meet". They cover what a world
+// leaves out: ages, their errors of measurement, non-voters, and exchanges that cross.
+
+// role is what a node is in its group.
+type role struct {
+	name string
+	forming.Standing
+}
+
+var (
+	leader   = role{"leader", forming.Standing{HasState: true, Leads: true}}
+	follower = role{"follower", forming.Standing{HasState: true}}
+	stranded = role{"stranded replica", forming.Standing{HasState: true, Leaderless: 10 * time.Second}}
+	electing = role{"replica during an election", forming.Standing{HasState: true, Leaderless: 9 * time.Second}}
+	waiting  = role{"leader without a state", forming.Standing{Unseeded: true, Leads: true}}
+	client   = role{"client", forming.Standing{}}
+	orphan   = role{"stranded client", forming.Standing{Leaderless: 10 * time.Second}}
+	stopping = role{"superseded leader", forming.Standing{HasState: true, Leads: true, Superseded: true}}
+
+	roles = []role{leader, follower, stranded, electing, waiting, client, orphan, stopping,
+		{"stranded replica without a state", forming.Standing{Unseeded: true, Leaderless: 10 * time.Second}}}
+	serving = []role{leader, follower}
+)
+
+// party is one of two groups.
+type party struct {
+	forming.Group
+	forming.Lineage
+}
+
+// as returns the standing of a node of the group, which reports an age that is off by skew.
+func (p party) as(r role, skew time.Duration) forming.Standing {
+	s := r.Standing
+	if s.Name, s.Group, s.MayVote = r.name, p.Group, true; s.HasState {
+		s.Lineage = p.Lineage
+		s.Lineage.Age = max(p.Age+skew, 0)
+	}
+	return s
+}
+
+// claim returns what the store says about the group, some time after the last write.
+func (p party) claim(since time.Duration) forming.Standing {
+	s := forming.Standing{Group: p.Group, Lineage: p.Lineage}
+	s.Lineage.Age = max(p.Age-since, 0)
+	return s
+}
+
+// pair is two groups, of which senior ranks higher by the manual: it has the later generation of one
+// lineage, or else the longer history.
+type pair struct {
+	senior, junior party
+	related        bool
+}
+
+func (p pair) String() string { return fmt.Sprintf("senior %+v\njunior %+v", p.senior, p.junior) }
+
+// lead is how much longer the history of the senior is.
+func (p pair) lead() time.Duration { return p.senior.Age - p.junior.Age }
+
+var (
+	ages  = []time.Duration{time.Second, 20 * time.Second, 9 * time.Minute, 10*time.Minute + 30*time.Second, 12 * time.Minute, 24 * time.Hour}
+	leads = []time.Duration{0, time.Second, 4 * time.Second, 8 * time.Second, 15 * time.Second, time.Minute, time.Hour, 1000 * time.Hour}
+
+	// Members of a group differ a little about its age, and messages take time.
+	skews = []time.Duration{0, -2 * time.Second, 2 * time.Second}
+	// A claim that changes was written within the last heartbeat.
+	claimDelays = []time.Duration{0, 5 * time.Second}
+)
+
+// pairs returns all relations of two groups, with both orders of their IDs, with and without a store.
+func pairs() iter.Seq[pair] {
+	var all []pair
+	for _, claimed := range []bool{false, true} {
+		of := func(cluster, epoch, origin, generation, continues uint64, age time.Duration) party {
+			return party{forming.Group{Cluster: cluster, Epoch: epoch}, forming.Lineage{Origin: origin, Generation: generation, Continues: continues, Claimed: claimed, Age: age}}
+		}
+		epoch := forming.NextEpoch(0, 5)
+		for _, ids := range [][2]uint64{{1, 2}, {2, 1}} {
+			s, j := ids[0], ids[1]
+			for _, age := range ages {
+				for _, lead := range leads {
+					all = append(all,
+						pair{of(s, 0, s, 1, 0, age+lead), of(j, 0, j, 2, 0, age), false},
+						pair{of(s, 0, s, 3, 0, age+lead), of(j, 0, j, 2, 0, age), false},
+						pair{of(s, epoch, s, 2, s, age+lead), of(j, epoch, j, 3, j, age), false},
+						// A successor's age leaves out the time between the two groups.
+						pair{of(j, epoch, j, 2, j, age), of(j, 0, j, 1, 0, age+lead), true},       // re-formed
+						pair{of(s, 0, j, 2, j, age), of(j, 0, j, 1, 0, age+lead), true},           // restored
+						pair{of(s, 0, 9, 2, j, age), of(j, 0, j, 1, 0, age+lead), true},           // the same, from the claim of an earlier release
+						pair{of(s, 0, 9, 3, 9, age), of(j, 0, 9, 2, 9, age+lead), true},           // both continue a third
+						pair{of(j, epoch+1, j, 2, j, age), of(j, epoch, j, 2, j, age+lead), true}, // both have re-formed
+					)
+				}
+			}
+		}
+	}
+	return slices.Values(all)
+}
+
+func stops(v forming.Verdict) bool {
+	return v == forming.StopGroup || v == forming.StopNode || v == forming.Rejoin
+}
+
+// exchange returns the verdicts of both nodes after asker has called asked.
+func exchange(asker, asked forming.Standing) (forming.Verdict, forming.Verdict) {
+	return forming.Meet(asker, asked, true), forming.Meet(asked, asker, false)
+}
+
+// exchanges calls check with the verdicts of two nodes, once for each of them as the asker.
+func exchanges(senior, junior forming.Standing, check func(senior, junior forming.Verdict)) {
+	check(exchange(senior, junior))
+	j, s := exchange(junior, senior)
+	check(s, j)
+}
+
+func expect(t *testing.T, kept bool, promise string, p pair, a, b role) {
+	if !kept {
+		t.Helper()
+		t.Fatalf("broken promise: %s\nwhen the senior's %s meets the junior's %s\n%v", promise, a.name, b.name, p)
+	}
+}
+
+func eachMeeting(visit func(p pair, a, b role)) {
+	for p := range pairs() {
+		for _, a := range roles {
+			for _, b := range roles {
+				visit(p, a, b)
+			}
+		}
+	}
+}
+
+func TestAMeetingStopsAtMostOneSide(t *testing.T) {
+	eachMeeting(func(p pair, a, b role) {
+		exchanges(p.senior.as(a, 0), p.junior.as(b, 0), func(s, j forming.Verdict) {
+			expect(t, !stops(s) || !stops(j), "at most one gives way", p, a, b)
+		})
+	})
+}
+
+// Each exchange measures the ages anew. Exchanges may disagree only if one node begins them all, because it
+// remembers the first verdict.
+func TestExchangesThatCrossAgree(t *testing.T) {
+	for p := range pairs() {
+		var seniorLoses, juniorLoses bool
+		askers := map[string]bool{}
+		for _, a := range serving {
+			for _, b := range serving {
+				for _, skew := range skews {
+					senior, junior := p.senior.as(a, skew), p.junior.as(b, 0)
+					if s, j := exchange(senior, junior); stops(s) || stops(j) {
+						seniorLoses, juniorLoses, askers["senior "+a.name] = seniorLoses || stops(s), juniorLoses || stops(j), true
+					}
+					if j, s := exchange(junior, senior); stops(s) || stops(j) {
+						seniorLoses, juniorLoses, askers["junior "+b.name] = seniorLoses || stops(s), juniorLoses || stops(j), true
+					}
+				}
+			}
+		}
+		oneLeader := len(askers) == 1 && (askers["senior leader"] || askers["junior leader"])
+		expect(t, !seniorLoses || !juniorLoses || oneLeader, "at most one gives way", p, follower, follower)
+	}
+}
+
+func TestTheTableSaysWhichGroupStays(t *testing.T) {
+	eachMeeting(func(p pair, a, b role) {
+		var seniorLoses, juniorLoses bool
+		exchanges(p.senior.as(a, 0), p.junior.as(b, 0), func(s, j forming.Verdict) {
+			seniorLoses, juniorLoses = seniorLoses || stops(s), juniorLoses || stops(j)
+		})
+		is := func(r role, any ...role) bool { return slices.Contains(any, r) }
+		check := func(kept bool, promise string) { expect(t, kept, promise, p, a, b) }
+		check(!seniorLoses || !is(a, electing, client), "a node stays that has, or has just had, a leader elsewhere")
+		check(!juniorLoses || !is(b, electing, client), "a node stays that has, or has just had, a leader elsewhere")
+		switch tie := !p.related && p.lead() == 0; {
+		case a == waiting && b == waiting, tie && a == leader && b == leader:
+			check(seniorLoses != juniorLoses, "two groups become one")
+		case is(a, serving...) && b == waiting:
+			check(juniorLoses, "a group without a state gives way")
+		case a == waiting && is(b, serving...):
+			check(seniorLoses, "a group without a state gives way")
+		case is(a, serving...) && is(b, serving...) && !tie:
+			check(!seniorLoses && (juniorLoses || a != leader || b != leader), "the later generation stays, or else the longer history")
+		case is(a, serving...) && b == stranded:
+			check(juniorLoses, "a node without a leader gives way to a group that serves")
+		case is(a, serving...) && b == orphan:
+			follows := p.senior.Cluster == p.junior.Cluster
+			check(juniorLoses != follows, "a stranded non-voter stops, unless its own cluster has re-formed")
+		case a == stranded && is(b, serving...) && p.related && p.senior.Claimed:
+			check(juniorLoses, "a later generation of the store counts even without a leader")
+		case a == stranded && is(b, serving...) && !p.related && !tie && p.junior.Age < 10*time.Minute:
+			check(juniorLoses, "a state without a quorum displaces a cluster that started empty less than 10 minutes ago")
+		case a == stranded && is(b, serving...):
+			check(!juniorLoses && (seniorLoses || !p.related && p.junior.Age < 11*time.Minute), "a node without a leader gives way to a group that serves")
+		case !is(a, serving...) && !is(b, serving...) && !a.Unseeded:
+			check(!seniorLoses && !juniorLoses, "only a group that serves displaces one that does not")
+		}
+		check(!seniorLoses || !is(a, serving...) || is(b, serving...), "a group that serves gives way only to one that ranks higher")
+	})
+}
+
+func TestAReplicaRejoinsItsReformedClusterWithoutARestart(t *testing.T) {
+	for p := range pairs() {
+		rejoins := forming.Meet(p.junior.as(stranded, 0), p.senior.as(leader, 0), true) == forming.Rejoin
+		expect(t, rejoins == (p.senior.Cluster == p.junior.Cluster), "only a node of the same cluster rejoins", p, leader, stranded)
+	}
+}
+
+func TestAGroupLearnsFromItsOwnMembersThatItGivesWay(t *testing.T) {
+	for p := range pairs() {
+		for _, a := range roles {
+			for _, b := range roles {
+				v := forming.Meet(p.senior.as(a, 0), p.senior.as(b, 0), true)
+				expect(t, stops(v) == b.Superseded, "within a group, only the news that it gives way stops a node", p, a, b)
+			}
+		}
+	}
+}
+
+func TestDirectoriesNeverGiveWay(t *testing.T) {
+	eachMeeting(func(p pair, a, b role) {
+		for _, sides := range [][2]party{{p.senior, p.junior}, {p.junior, p.senior}, {p.senior, p.senior}} {
+			own := sides[0].as(a, 0)
+			own.Durable = true
+			exchanges(own, sides[1].as(b, 0), func(v, _ forming.Verdict) {
+				expect(t, !stops(v) && !stops(forming.Arbitrate(own, sides[1].claim(0), true)), "a group with directories never gives way", p, a, b)
+			})
+		}
+	})
+}
+
+func TestANodeThatMayNotVoteStopsNothing(t *testing.T) {
+	eachMeeting(func(p pair, a, b role) {
+		for _, sides := range [][2]party{{p.senior, p.junior}, {p.junior, p.senior}, {p.senior, p.senior}} {
+			witness := sides[0].as(a, 0)
+			witness.MayVote = false
+			exchanges(witness, sides[1].as(b, 0), func(_, v forming.Verdict) {
+				expect(t, v == forming.Stay, "only a node that may vote, or the store, can stop a group", p, a, b)
+			})
+		}
+	})
+}
+
+func TestTheStoreSaysWhichGroupStays(t *testing.T) {
+	for p := range pairs() {
+		for _, delay := range claimDelays {
+			senior := func(live bool) forming.Verdict {
+				return forming.Arbitrate(p.senior.as(leader, 0), p.junior.claim(delay), live)
+			}
+			junior := func(live bool) forming.Verdict {
+				return forming.Arbitrate(p.junior.as(leader, 0), p.senior.claim(delay), live)
+			}
+			check := func(kept bool, promise string) { expect(t, kept, promise, p, leader, leader) }
+			check(!stops(senior(true)) && !stops(senior(false)), "the later generation stays, or else the longer history")
+			check(junior(true) != forming.Prevail, "a group takes the store only from one that ranks lower")
+			switch {
+			case !p.senior.Claimed:
+				check(senior(true) == forming.Stay && junior(true) == forming.Stay, "a store says nothing to a group that has never owned one")
+			case p.related:
+				check(stops(junior(true)) && stops(junior(false)), "a claim of a later generation counts even if that group has ended")
+			case p.lead() >= 15*time.Second: // no group starts sooner after the last claim of another
+				check(senior(true) == forming.Prevail && stops(junior(true)), "two groups on one store become one")
+				check((senior(false) == forming.Prevail) == (p.junior.claim(delay).Lineage.Age < 10*time.Minute), "a group takes the store back from a newcomer that has ended, and from no other")
+			}
+			check(p.related || !stops(junior(false)), "old files of another origin stop nothing")
+		}
+	}
+}
+
+func TestTheNetworkAndTheStoreNeverStopBoth(t *testing.T) {
+	// storeStops reports whether the claim of other stops a node of own.
+	storeStops := func(own party, r role, other party, live bool) bool {
+		return slices.ContainsFunc(claimDelays, func(delay time.Duration) bool {
+			return stops(forming.Arbitrate(own.as(r, 0), other.claim(delay), live))
+		})
+	}
+	eachMeeting(func(p pair, a, b role) {
+		if !a.HasState || !b.HasState {
+			return
+		}
+		// Only a group with a leader keeps its claim changing.
+		seniorLoses := storeStops(p.senior, a, p.junior, b.Serves()) || a == follower && storeStops(p.senior, leader, p.junior, b.Serves())
+		juniorLoses := storeStops(p.junior, b, p.senior, a.Serves()) || b == follower && storeStops(p.junior, leader, p.senior, a.Serves())
+		for _, skew := range skews {
+			exchanges(p.senior.as(a, skew), p.junior.as(b, 0), func(s, j forming.Verdict) {
+				expect(t, !(seniorLoses && (juniorLoses || stops(j))) && !(juniorLoses && stops(s)), "at most one gives way", p, a, b)
+			})
+		}
+	})
+}
+
+func TestMembersAgreeOnALineageInAnyOrder(t *testing.T) {
+	// The group has taken the store back, and each node has heard a different part of that.
+	news := []forming.Lineage{{}, {Origin: 7, Generation: 1, Age: time.Hour}, {Origin: 7, Generation: 1, Claimed: true}, {Origin: 7, Generation: 3, Age: time.Minute}}
+	var merge func(known forming.Lineage, heard set)
+	merge = func(known forming.Lineage, heard set) {
+		if heard.size() == len(news) {
+			require.Equal(t, forming.Lineage{Origin: 7, Generation: 3, Claimed: true, Age: time.Hour}, known)
+		}
+		for i, l := range news {
+			if !heard.has(i) {
+				merge(known.Merge(l), heard|1<<i)
+			}
+		}
+	}
+	merge(forming.Lineage{}, 0)
+}
+
+func TestEachTermNamesItsGroup(t *testing.T) {
+	var reform func(epoch uint64, depth int)
+	reform = func(epoch uint64, depth int) {
+		last := forming.FirstTerm(epoch) + 1<<28 - 2
+		require.Equal(t, epoch, forming.EpochOf(forming.FirstTerm(epoch)))
+		require.Equal(t, epoch, forming.EpochOf(last))
+		siblings := map[uint64]bool{}
+		for _, random := range []uint64{0, 1, 1 << 15, 1<<64 - 1} {
+			next := forming.NextEpoch(epoch, random)
+			require.Greater(t, forming.FirstTerm(next), last, "a successor has higher terms")
+			require.False(t, siblings[next], "two successors of one group have different terms")
+			if siblings[next] = true; depth > 0 {
+				reform(next, depth-1)
+			}
+		}
+	}
+	reform(0, 3)
+	require.Zero(t, forming.EpochOf(1<<31), "an earlier release jumps to such terms when it re-forms")
+}
