@@ -64,6 +64,13 @@ groups:
             Run fewer goroutines or workers that compute there, or raise the CPU limit. Otherwise use longer leases,
             or set NonVoter on nodes that compute. See docs/busy-hosts.md.
 
+      - alert: ClatterSecondCluster
+        expr: clatter_other_cluster_nodes > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has seen a second cluster of the same name, which may have granted the same locks.'
+          description: Run clatter doctor, and check Join and Cluster. See docs/forming.md.
+
       - alert: ClatterAddressLost
         expr: clatter_address_lost == 1
         labels: {severity: critical}

@@ -133,6 +133,7 @@ var nodeMetrics = []metric[*Report]{
 	{"counter", "clatter_tcp_refused_total", "TCP connections that failed to authenticate or met a limit.", func(r *Report) float64 { return float64(r.TCPRefused) }},
 	{"gauge", "clatter_address_lost", "1 while the advertised address is no longer one of this machine.", func(r *Report) float64 { return truth(r.AddressLost != "") }},
 	{"gauge", "clatter_data_directory_lost", "1 while the files of this node are missing from its data directory.", func(r *Report) float64 { return truth(r.DirLost != "") }},
+	{"gauge", "clatter_other_cluster_nodes", "Nodes of other clusters with this name and secret that were seen in the last 5 minutes.", func(r *Report) float64 { return float64(r.OtherClusterNodes) }},
 	{"gauge", "clatter_cluster_version", "The cluster version, or 0 until this node has heard it.", func(r *Report) float64 { return float64(r.Raft.ClusterVersion) }},
 	{"gauge", "clatter_build_level", "The highest cluster version that the build of this node supports.", func(r *Report) float64 { return float64(r.Raft.BuildLevel) }},
 }

@@ -46,6 +46,10 @@ type Report struct {
 	AddressLost string `json:"address_lost,omitempty"`
 	DirLost     string `json:"dir_lost,omitempty"`
 
+	// OtherClusterNodes counts the nodes of other clusters with this name and secret that were seen in the
+	// last 5 minutes.
+	OtherClusterNodes int `json:"other_cluster_nodes,omitempty"`
+
 	// SchedulingDelay is nil only in a report that was decoded from an older build, which measures none.
 	SchedulingDelay *SchedulingDelay `json:"scheduling_delay,omitempty"`
 }
@@ -138,7 +142,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	tcp := n.wire.TCPStats()
 	r.TCPConnections, r.TCPRefused = tcp.Open, tcp.Refused
 	r.AddressLost, r.DirLost = n.environment.address.text(), n.environment.dir.text()
-	r.SchedulingDelay = n.schedulingDelay()
+	r.SchedulingDelay, r.OtherClusterNodes = n.schedulingDelay(), len(n.engine.Strangers())
 	members := slices.Collect(n.Members())
 	r.Members = Excerpt[membership.Member]{len(members), len(members), members[:min(len(members), maxMembers)]}
 	if err != nil {

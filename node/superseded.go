@@ -18,6 +18,10 @@ import (
 // cluster. [Run] and [Node.Ready] return the error, and the liveness probes fail. See docs/forming.md.
 var ErrSuperseded = outcome.ErrSuperseded
 
+// Done returns a channel that is closed once the node has closed. A program that uses [Start] waits for it to
+// notice that the node has closed itself; [Node.Ready] then returns an [ErrSuperseded].
+func (n *Node) Done() <-chan struct{} { return n.closed }
+
 // superseded returns a context that is cancelled with an ErrSuperseded.
 func (n *Node) superseded() context.Context { return n.engine.LocalState().Superseded() }
 

@@ -208,6 +208,8 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if err != nil {
 		return agentStartError(err, &cfg)
 	}
+	ctx, stopWatching := untilClosed(ctx, n)
+	defer stopWatching()
 	addrs := agentAddrs{Name: n.Name(), Addr: n.Addr()}
 	started := fmt.Sprintf("node %s is running at %s", addrs.Name, addrs.Addr)
 	if listener != nil {
@@ -257,6 +259,20 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	}
 	cfg.Logger.Info("the node has left", "node", n.Name())
 	return nil
+}
+
+// untilClosed returns a context that also ends, with the reason, if the node closes itself.
+func untilClosed(ctx context.Context, n *node.Node) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		select {
+		case <-n.Done():
+			cancel(n.Ready(ctx))
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() { cancel(nil); watching.Wait() }
 }
 
 // logReadiness returns when the node is ready or ctx ends, and logs what it waits for until then.
