@@ -1,0 +1,16 @@
+package fleettest
+
+import (
+	"os"
+	"os/signal"
+	"syscall"
+	"testing"
+)
+
+func TestMain(m *testing.M) {
+	// node.Run listens for signals, and the runtime's goroutines for them must start outside fake time.
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	signal.Stop(signals)
+	os.Exit(m.Run())
+}
