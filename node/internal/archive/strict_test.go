@@ -117,6 +117,7 @@ func TestAStrictClusterAndItsLeasesEndBeforeItsSuccessorServes(t *testing.T) {
 		f.ready(green)
 		require.False(f, f.answers(blue.Node))
 		require.Error(f, held.Context().Err(), "two nodes may hold the lock")
+		require.Regexp(f, `checking that it has stopped.* wait=37s`, f.log.String(), "15 s and the lease of 22 s")
 
 		setBroken(false, blue)
 		for range 10 {
