@@ -171,6 +171,7 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 //     gave, by a gap. An IfRev with a revision read before is a conflict, and watches of
 //     before, those of elections too, end with [consensus.ErrCompacted].
 //     Below cluster version 3, two new clusters that are restored within an hour may give the same numbers.
+//     Below version 4, each restore puts tokens and ids up to an hour ahead of [Config.TokensFromClock].
 //
 // Other clusters are not asked. Stop the one that the backup is of before this one takes over
 // its work: its locks would be given twice.

@@ -44,6 +44,8 @@
 //   - A guarded write that was in flight during a restore may be applied after it.
 //   - A backup brings no lock delays. A new cluster that restores its store waits as a whole for leases
 //     and delays of up to 70 s, and frees other locks early.
+//   - Each restore of a backup puts tokens and IDs up to an hour ahead of the clock, so a cluster that starts
+//     from the clock alone soon afterwards issues lower ones.
 //   - RevokeUnsafe does not end a lock delay that is already running.
 //   - Transactions on a contended key do not take turns, so the node nearest to the leader can starve
 //     the others.
