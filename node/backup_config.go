@@ -16,7 +16,12 @@ import (
 type BackupConfig struct {
 	// Store receives a backup at every Interval and when the last voter leaves. A new cluster restores
 	// the newest one before it serves a call, and waits while it cannot. Its tokens, epochs and IDs
-	// are above those of all earlier clusters in the store, and above 2^53. Default nil: no backups.
+	// are above those of all earlier clusters in the store, and above 2^53.
+	//
+	// The running cluster also keeps a claim there. Unless it has saved a final backup, its successor waits
+	// until that claim has not changed for 5 s plus the longest lease, and at least 15 s. A cluster without
+	// data directories that finds a successor's claim closes with [ErrSuperseded]. See docs/forming.md.
+	// Default nil: no backups.
 	Store backup.Store
 
 	// Interval is the time between backups, and so what a crash of all nodes without a Dir may lose.

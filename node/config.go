@@ -69,7 +69,8 @@ type Config struct {
 	// one local network find each other by multicast, encrypted with the secret. The node's own
 	// address among them is no peer. An element may be empty, or hold several seeds separated by
 	// commas or white space. A seed without a usable address is logged once and named in the error
-	// of [Node.Ready]. Default: none.
+	// of [Node.Ready]. A bootstrap waits for the seeds, and nodes without a Dir wait 1.1 times SessionTTL
+	// even for a minority that stays silent, so remove unused ones; see docs/forming.md. Default: none.
 	Join []string
 
 	// Discover finds seeds beside Join. Default: none.
@@ -77,21 +78,22 @@ type Config struct {
 
 	// JoinComplete promises that Join and Discover list the advertised address of every node, from at most
 	// 30 s after its start until it has stopped, also while it is unhealthy or cut off. A cluster without
-	// directories then continues by itself when its lost voters are no longer listed, and a bootstrap
-	// waits for every listed address. Set it on all nodes, and never if the list depends on health
-	// checks: a partition could then create two clusters. Default false.
+	// directories then re-forms by itself when it has had no leader for 35 s and its lost voters are no
+	// longer listed, and a bootstrap never goes on without a listed address. Set it on all nodes, and never
+	// if the list depends on health checks: a partition could then create two clusters. Default false.
 	JoinComplete bool
 
-	// Expect is the population that founds the cluster: at once when all of it is in
-	// sight, and when floor(Expect/2)+1 of it, but at least the first voters, have been
-	// in sight unchanged for 5 s. More than Expect new nodes bootstrap once every seed
-	// answers. It is equal on all nodes. 0 only joins a cluster that exists or will be founded by
-	// others. A node with a cluster in Dir never founds.
-	// Default 1 when Join and Discover are empty, else 0.
+	// Expect is the number of new nodes that bootstrap the cluster, and is equal on all of them. Any larger
+	// number also forms one cluster, once every seed answers. If all have a Dir, a majority of Expect is
+	// enough after 5 s without a change, provided that it covers the first voters. With 0, the node only
+	// joins a cluster that others bootstrap. A node with a cluster in Dir never bootstraps.
+	// See docs/forming.md. Default 1 when Join and Discover are empty, else 0.
 	Expect int
 
-	// FoundAlone allows what can make two clusters of one: Expect 1 beside other
-	// seeds, and founding without Dir on an address that is not loopback. Default false.
+	// FoundAlone allows a bootstrap that could create a second cluster: with Expect 1 beside other seeds,
+	// with Expect 1 and no Dir on an address that is not loopback, or while most seeds are silent. Nodes
+	// without a Dir still wait 1.1 times SessionTTL for silent seeds. With JoinComplete, or more than Expect
+	// new nodes, every seed must answer even so. Default false.
 	FoundAlone bool
 
 	// Voters is the target number of voters, odd. The first voters are the largest odd

@@ -7,7 +7,7 @@ services:
   fleet:
     image: registry.example/fleet
     deploy: {replicas: 3}    # CLATTER_EXPECT or more
-    restart: unless-stopped
+    restart: unless-stopped  # an instance exits if its cluster gives way to another; see docs/forming.md
     stop_grace_period: 30s   # node.Run takes up to 25 s
     environment:
       CLATTER_CLUSTER: fleet

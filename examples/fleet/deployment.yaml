@@ -1,4 +1,5 @@
-# Three replicas without data volumes; see docs/production.md. Make the secret first:
+# Three replicas without data volumes; see docs/production.md. Volumes are safer, as docs/forming.md
+# explains, and ../kubernetes has them. Make the secret first:
 #
 #   kubectl create secret generic fleet --from-literal=secret=$(openssl rand -hex 32)
 apiVersion: v1

@@ -52,7 +52,8 @@ With --api it serves programs in other languages.
 
 Without --join it bootstraps a new cluster of one; it never joins $CLATTER_ADDR.
 SIGTERM or SIGINT makes it hand over its vote and leave; a second signal cuts that
-short. The log goes to standard error.`,
+short. Without --dir it exits if its cluster gives way to another one: restart
+it, so that it joins that cluster. The log goes to standard error.`,
 		Example: `  clatter agent --dir data
   clatter agent --name n1 --dir /var/lib/clatter --listen :7946 --expect 3 \
     --join n1:7946,n2:7946,n3:7946 --secret-file /etc/clatter/secret --http :8080`,
@@ -68,8 +69,8 @@ short. The log goes to standard error.`,
 	flags.StringVar(&c.Advertise, "advertise", "", "`host:port` that other nodes dial (default: from --listen)")
 	flags.StringArrayVar(&c.Join, "join", nil, "`seeds`: host:port, dns://, srv://, file:// or lan://, separated by commas")
 	flags.BoolVar(&c.JoinComplete, "join-complete", false, "promise that --join lists every running node, also one that is cut off")
-	flags.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; with --join, 0 only joins")
-	flags.BoolVar(&c.FoundAlone, "found-alone", false, "allow a bootstrap that could create a second cluster")
+	flags.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster, or more; with --join, 0 only joins")
+	flags.BoolVar(&c.FoundAlone, "found-alone", false, "allow a bootstrap that could create a second cluster, as when most seeds are silent")
 	flags.IntVar(&c.Voters, "voters", 0, "target number of voters, odd (default 3)")
 	flags.IntVar(&c.Standbys, "standbys", 2, "number of nodes that follow the log without a vote")
 	flags.BoolVar(&c.NonVoter, "non-voter", false, "never vote or bootstrap")

@@ -11,7 +11,8 @@ func resetVotersCommand(a *app) *cobra.Command {
 		Long: `Continue a cluster without data directories that has lost its majority.
 
 First make sure that every node that does not answer has stopped. If such nodes
-are only cut off, two clusters result. Writes that only they had are lost.`,
+are only cut off, two clusters can result, which grant the same locks until they
+meet and one gives way. Writes that only those nodes had are lost.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			n, err := a.join(cmd.Context())
