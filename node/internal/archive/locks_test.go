@@ -53,21 +53,31 @@ func TestAClusterBelowVersionFourWaitsForTheLeaseOfAHolderWithALongDelay(t *test
 	})
 }
 
-func TestALeaseThatEndedLongAgoDelaysNothing(t *testing.T) {
+func TestTheAgeOfABackupDoesNotEndALeaseButAnOperatorCan(t *testing.T) {
 	inBubble(t, func(f *fleet) {
-		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(2 * time.Minute), lock.WithLockDelay(time.Minute)}})
+		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(2 * time.Minute)}})
 		f.crash(f.started...)
-		time.Sleep(15 * time.Minute)
-		_, err := f.single().Mutex("long").TryLock(f.Context())
+		time.Sleep(15 * time.Minute) // which the next cluster cannot tell from an offset of its clock
+		long := f.single().Mutex("long")
+		_, err := long.TryLock(f.Context())
+		require.ErrorContains(f, err, "kept taken")
+		require.NoError(f, long.RevokeUnsafe(f.Context(), "its holder has stopped"))
+		_, err = long.TryLock(f.Context())
 		require.NoError(f, err)
 	})
 }
 
-func TestALongLeaseWithoutALockDelayIsFreedEarlyWithAWarning(t *testing.T) {
+func TestALongLeaseKeepsOnlyItsOwnNameTakenInTheNextCluster(t *testing.T) {
 	inBubble(t, func(f *fleet) {
-		f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(time.Hour)}})
-		_, err := f.single().Mutex("long").TryLock(f.Context())
+		holds := f.outliveTheVoter(map[string][]lock.Option{"long": {lock.WithTTL(80 * time.Second)}})
+		began, n := time.Now(), f.single()
+		_, err := n.Mutex("other").TryLock(f.Context())
 		require.NoError(f, err)
-		require.Contains(f, f.log.String(), "freed early")
+		require.Less(f, time.Since(began), 30*time.Second)
+		_, err = n.Mutex("long").Lock(f.within(2 * time.Minute))
+		require.NoError(f, err)
+		require.False(f, holds["long"].Valid(), "two nodes hold the lock")
+		require.WithinRange(f, time.Now(), began.Add(88*time.Second), began.Add(91*time.Second))
+		require.NotContains(f, f.log.String(), "freed early")
 	})
 }

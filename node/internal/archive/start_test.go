@@ -76,7 +76,7 @@ func TestTheTimeThatANewClusterWaitsForItsStoreDoesNotFinalizeIt(t *testing.T) {
 }
 
 func TestNeitherANewLeaderNorALostMajorityFinalizesARestoredCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		f.leave(f.singleAtLevel(version.Third))
 		f.store.with(func() { f.store.delay = time.Second })

@@ -5,14 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // verifyEvery is the time between two backups that a process decodes. Decoding takes as much memory as
 // the state, so the others are only read back and compared.
 const verifyEvery = time.Hour
+
+// collectAbove is the size of a backup after which garbage is collected. A collection that has run during
+// the backup has counted it as live, and would let the heap grow by twice its size before the next one.
+const collectAbove = 32 << 20
 
 var errUndecodable = errors.New("this build cannot decode a backup that it has just written")
 
@@ -29,12 +35,24 @@ type saved struct {
 // replaces the previous one that failed, so that the store does not fill up while nothing is pruned.
 func (a *Archiver) verify(ctx context.Context, b saved) error {
 	before := a.known()
-	if b.data == nil || before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
+	if b.data == nil {
+		return nil
+	}
+	used := b.data.size
+	defer func() {
+		if *b.data = (blocks{}); used >= collectAbove {
+			runtime.GC()
+		}
+	}()
+	if before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
 		return nil
 	}
 	plain, err := Decrypt(contextReader{ctx, b.data.drain()}, a.cfg.Keys)
 	if err == nil {
-		_, err = a.cfg.Load(plain)
+		var m *machine.Machine
+		if m, err = a.cfg.Load(plain); m != nil {
+			used = max(used, m.Size())
+		}
 	}
 	switch {
 	case err == nil:
