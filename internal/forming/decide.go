@@ -100,7 +100,8 @@ func (e *Evidence) unaccounted(voters []Report) (silent string, err error) {
 		return "", nil
 	}
 	complete := !slices.ContainsFunc(voters, func(r Report) bool { return !r.Complete })
-	arbitrated := e.Claim != nil && e.Claim.Generation > 0 && bestSource(voters) != FromReplica
+	hasState := slices.ContainsFunc(voters, func(r Report) bool { return r.Source == FromReplica && !r.Unseeded })
+	arbitrated := e.Claim != nil && e.Claim.Generation > 0 && !hasState
 	if name := e.missingMember(voters); name != "" && !complete && !arbitrated {
 		return "", fmt.Errorf("%w: %s may still be running, since no other process answers at its address", ErrUncertain, name)
 	}

@@ -124,6 +124,9 @@ type Report struct {
 	Members []Process  `msgpack:"m"` // voters and standbys
 	Voters  [][]uint64 `msgpack:"v"` // one set, or two during a joint change
 
+	// Unseeded says that its replica still waits for the first state of the group.
+	Unseeded bool `msgpack:"d,omitempty"`
+
 	Index   uint64 `msgpack:"i"` // applied by its replica
 	Term    uint64 `msgpack:"t"` // the highest that it has heard of
 	Version int    `msgpack:"c"` // of the cluster

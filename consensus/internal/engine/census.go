@@ -118,7 +118,7 @@ func (e *Engine) ownReport() forming.Report {
 		r.Voters[0] = append(r.Voters[0], s.ID)
 	}
 	if v := e.member(); v != nil {
-		r.Source, r.Voters, r.Index = forming.FromReplica, v.VoterSets(), v.Position().Index
+		r.Source, r.Voters, r.Index, r.Unseeded = forming.FromReplica, v.VoterSets(), v.Position().Index, v.Unseeded()
 	} else if seats != nil {
 		r.Source = forming.FromPeer
 	} else {
