@@ -71,22 +71,31 @@ func Meet(own, other Standing, asked bool) Verdict {
 	case own.Group == other.Group || own.Superseded || other.Superseded:
 		return Stay
 	case own.Unseeded && other.Unseeded:
-		return verdictIf(other.Leaderless == 0 && compareGroups(own.Group, other.Group) > 0, StopGroup)
+		return verdictIf(other.Leaderless == 0 && compareGroups(own.Group, other.Group) > 0, own.withoutState(other))
 	case !other.Serves():
 		// The state of a group without a quorum is worth more than a group that has just started empty.
-		return verdictIf(own.Serves() && other.stranded() && (shelters(other, own, NewcomerAge) || replaces(other, own)), StopGroup)
+		return verdictIf(own.Serves() && other.stranded() && (shelters(other, own, NewcomerAge) || other.HasState && claimsAfter(other, own)), StopGroup)
 	case own.Group.Cluster == other.Group.Cluster && own.Group.Epoch < other.Group.Epoch && !own.HasState:
 		return verdictIf(own.Unseeded, Rejoin) // a client follows the higher term by itself
 	case own.Unseeded:
-		return StopGroup
+		return own.withoutState(other)
 	case own.Serves():
 		return verdictIf(outranks(other, own, asked), StopGroup)
-	case !own.stranded() || shelters(own, other, NewcomerAge+time.Minute) || replaces(own, other):
+	case !own.stranded() || shelters(own, other, NewcomerAge+time.Minute) || own.HasState && claimsAfter(own, other):
 		return Stay
 	case own.Group.Cluster == other.Group.Cluster && own.Group.Epoch < other.Group.Epoch:
 		return Rejoin
 	}
 	return StopNode
+}
+
+// withoutState returns how an unseeded replica gives way. Only a leader knows that its group has no state,
+// since any other replica may just lag. A leader that has taken the store from other is about to get one.
+func (s Standing) withoutState(other Standing) Verdict {
+	if !s.Leads {
+		return StopNode
+	}
+	return verdictIf(!claimsAfter(s, other), StopGroup)
 }
 
 // outranks reports whether a stays, and b gives way, of two serving groups. Of one lineage the later
@@ -114,10 +123,10 @@ func shelters(old, newcomer Standing, maxAge time.Duration) bool {
 		old.Lineage.Age > newcomer.Lineage.Age && newcomer.Lineage.Age < maxAge
 }
 
-// replaces reports whether a has a state whose claim makes b give way, with or without a leader. The network
-// must agree with the store on that, or both groups would stop.
-func replaces(a, b Standing) bool {
-	return a.HasState && a.Lineage.Claimed && b.Lineage.Claimed && related(a, b) && compareGenerations(a, b) > 0
+// claimsAfter reports whether the claim of a makes b give way, whether a serves or not. The network must agree
+// with the store on that, or both groups would stop.
+func claimsAfter(a, b Standing) bool {
+	return a.Lineage.Claimed && b.Lineage.Claimed && related(a, b) && compareGenerations(a, b) > 0
 }
 
 // Arbitrate returns what the replica own does about the claim of another group in its store, where it is the

@@ -38,7 +38,7 @@ func (m *model) standing(i int) forming.Standing {
 	n := m.node[i]
 	s := forming.Standing{
 		Name: name(i), Group: m.id(n.group), Lineage: m.lineage(n.group, n.generation), MayVote: true, Durable: m.durable,
-		HasState: m.hasState(i), Unseeded: n.replica && !m.hasState(i), Lease: tick,
+		HasState: m.hasState(i), Unseeded: n.replica && !m.hasState(i), Lease: duration(m.ownLease()),
 	}
 	if m.led(n.group).has(i) {
 		s.Leads = m.leader(n.group) == i
@@ -70,7 +70,7 @@ func (m *model) process(i int) forming.Process {
 
 // bootstrapEvidence follows founding.Rules.Decide.
 func (m *model) bootstrapEvidence(nodes set) forming.Evidence {
-	e := forming.Evidence{Lease: tick, Waited: time.Hour, Bootstrap: &forming.Bootstrap{
+	e := forming.Evidence{Lease: duration(m.ownLease()), Waited: time.Hour, Bootstrap: &forming.Bootstrap{
 		Expect: m.expect, Durable: m.durable, Crowded: nodes.size() > m.expect, CallWindow: callWindow,
 	}}
 	for i := range nodes.all() {
@@ -86,10 +86,10 @@ func (m *model) report(i int, seeds []string) forming.Report {
 	r := forming.Report{
 		Self: m.process(i), Seeds: seeds, Complete: m.complete && duration(n.leaderless) >= forming.ListDelay,
 		Source: forming.FromPeer, Voters: make([][]uint64, 1), Members: make([]forming.Process, 0, m.nodes),
-		Term: forming.FirstTerm(m.id(n.group).Epoch), Lease: tick, Generation: uint64(n.generation),
+		Term: forming.FirstTerm(m.id(n.group).Epoch), Lease: duration(m.ownLease()), Generation: uint64(n.generation),
 	}
 	if n.replica {
-		r.Source, r.Index, r.Lease = forming.FromReplica, uint64(n.index), duration(m.lease())
+		r.Source, r.Index, r.Lease, r.Unseeded = forming.FromReplica, uint64(n.index), duration(m.lease()), !m.hasState(i)
 	}
 	for j, known := range m.view[i][:m.nodes] {
 		if n.confirmed && m.node[j].confirmed {

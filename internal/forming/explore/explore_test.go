@@ -35,7 +35,7 @@ func TestNodesWithoutAStoreKeepThePromises(t *testing.T) {
 		"a fixed list":      {nodes: 3, running: 3, expect: 3, join: 0b111, session: true},
 		"a platform's list": {nodes: 3, running: 3, expect: 3},
 		"a first start":     {nodes: 3, expect: 2, join: 0b111},
-		"a silent minority": {nodes: 3, running: 1, expect: 2, join: 0b111},
+		"a silent minority": {nodes: 3, running: 1, expect: 2, join: 0b111, longTTL: true},
 		"unlisted members":  {nodes: 4, running: 4, expect: 3, join: 0b1110},
 	})
 }
@@ -51,7 +51,7 @@ func TestAStoreKeepsThePromises(t *testing.T) {
 	explore(t, map[string]setup{
 		"a long lease":    {nodes: 3, running: 3, expect: 3, store: true, session: true},
 		"a reset":         {nodes: 3, running: 3, expect: 3, store: true, reset: true},
-		"blue and green":  {nodes: 2, running: 1, expect: 1, join: 0b10, store: true},
+		"blue and green":  {nodes: 2, running: 1, expect: 1, join: 0b10, store: true, session: true},
 		"unlisted voters": {nodes: 3, running: 1, expect: 1, join: 0b110, store: true},
 	})
 }

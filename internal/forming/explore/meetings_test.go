@@ -27,11 +27,12 @@ var (
 	stranded = role{"stranded replica", forming.Standing{HasState: true, Leaderless: 10 * time.Second}}
 	electing = role{"replica during an election", forming.Standing{HasState: true, Leaderless: 9 * time.Second}}
 	waiting  = role{"leader without a state", forming.Standing{Unseeded: true, Leads: true}}
+	lagging  = role{"follower without a state", forming.Standing{Unseeded: true}}
 	client   = role{"client", forming.Standing{}}
 	orphan   = role{"stranded client", forming.Standing{Leaderless: 10 * time.Second}}
 	stopping = role{"superseded leader", forming.Standing{HasState: true, Leads: true, Superseded: true}}
 
-	roles = []role{leader, follower, stranded, electing, waiting, client, orphan, stopping,
+	roles = []role{leader, follower, stranded, electing, waiting, lagging, client, orphan, stopping,
 		{"stranded replica without a state", forming.Standing{Unseeded: true, Leaderless: 10 * time.Second}}}
 	serving = []role{leader, follower}
 )
@@ -211,6 +212,24 @@ func TestTheTableSaysWhichGroupStays(t *testing.T) {
 		}
 		check(!seniorLoses || !is(a, serving...) || is(b, serving...), "a group that serves gives way only to one that ranks higher")
 	})
+}
+
+func TestAReplicaThatMayLagDoesNotSpeakForItsGroup(t *testing.T) {
+	eachMeeting(func(p pair, a, b role) {
+		exchanges(p.senior.as(a, 0), p.junior.as(b, 0), func(s, j forming.Verdict) {
+			expect(t, (s != forming.StopGroup || a.HasState || a.Leads) && (j != forming.StopGroup || b.HasState || b.Leads),
+				"an empty newcomer never displaces the history", p, a, b)
+		})
+	})
+}
+
+func TestALeaderThatHasTakenTheStoreStaysWhileItRestores(t *testing.T) {
+	for p := range pairs() {
+		restoring := p.senior.as(waiting, 0)
+		restoring.Lineage = p.senior.Lineage
+		both := stops(forming.Meet(restoring, p.junior.as(leader, 0), true)) && stops(forming.Arbitrate(p.junior.as(leader, 0), p.senior.claim(0), false))
+		expect(t, !both, "at most one gives way", p, waiting, leader)
+	}
 }
 
 func TestAReplicaRejoinsItsReformedClusterWithoutARestart(t *testing.T) {

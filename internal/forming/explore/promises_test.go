@@ -37,7 +37,7 @@ func (m *model) checkBootstrap(nodes set) {
 	}
 	m.promise(m.awake(m.node[nodes.first()].side) == nodes, "a bootstrap waits for the calls of members that Join does not list")
 	for i := range nodes.all() {
-		m.promise(m.unheard(nodes) == 0 || m.node[i].waited > 0, "a bootstrap waits one lease for a silent address")
+		m.promise(m.unheard(nodes) == 0 || m.node[i].waited >= m.ownLease(), "a bootstrap waits one lease for a silent address")
 	}
 }
 
@@ -64,7 +64,7 @@ func (m *model) unaccounted(survivors set) (missing set) {
 
 // storeDecides reports whether survivors start as a new cluster does, because none has a state.
 func (m *model) storeDecides(survivors set) bool {
-	return m.claim != 0 && survivors&m.where(func(n *node) bool { return n.replica }) == 0
+	return m.claim != 0 && survivors&m.where(func(n *node) bool { return n.generation != 0 }) == 0
 }
 
 func (m *model) checkReforming(heir int, nodes set, start forming.Start) {
@@ -181,13 +181,26 @@ func (m *model) clusterIsDue() bool {
 	if members == 0 {
 		return nodes.size() >= m.expect && m.mayGoOn(nodes)
 	}
+	if m.durable {
+		return false
+	}
 	for g := uint8(1); g <= m.born; g++ {
 		if m.led(g) != 0 {
-			return !m.durable && (m.in(g) != nodes || !m.serves(g))
+			ready := m.serves(g) && (!m.store || m.claim == g)
+			blocked := m.claimIsForeign(g) && m.groups[m.claim].origin < m.groups[g].origin
+			return m.in(g) != nodes || !ready && !blocked
 		}
 	}
-	if m.claim != 0 && !m.storeDecides(nodes) && m.in(m.claim) == 0 && m.groups[m.claim].origin != m.groups[m.node[m.newest(members)].group].origin {
-		return false // a cluster of another origin has claimed the store
+	if cluster := m.groups[m.node[members.first()].group].cluster; members&m.where(func(n *node) bool { return m.groups[n.group].cluster != cluster }) != 0 {
+		return false // neither of two clusters has a leader
 	}
-	return !m.durable && m.unheard(nodes) == 0 && (m.complete || m.storeDecides(nodes) || m.unaccounted(nodes) == 0)
+	if !m.storeDecides(nodes) && m.claimIsForeign(m.node[m.newest(members)].group) {
+		return false
+	}
+	return m.unheard(nodes) == 0 && (m.complete || m.storeDecides(nodes) || m.unaccounted(nodes) == 0)
+}
+
+// claimIsForeign reports whether the latest claim is of a group that has ended, and had another origin than g.
+func (m *model) claimIsForeign(g uint8) bool {
+	return m.claim != 0 && m.in(m.claim) == 0 && m.groups[m.claim].origin != m.groups[g].origin
 }

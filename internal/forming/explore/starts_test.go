@@ -31,7 +31,7 @@ func (m *model) starts(try attempt) {
 		}
 		try("replicate", led, func(m *model) { m.replicate(g) })
 		if i := m.leader(g); m.groups[g].origin == 0 && m.reachesStore(i) {
-			if _, err := forming.Decide(forming.Evidence{Claim: m.claimEvidence(i), Lease: tick}); err == nil {
+			if _, err := forming.Decide(forming.Evidence{Claim: m.claimEvidence(i), Lease: duration(m.ownLease())}); err == nil {
 				try("take the store", led, func(m *model) { m.restore(g) })
 			}
 		}
@@ -196,7 +196,7 @@ var (
 )
 
 func (m *model) decide(i int, reports []forming.Report) (forming.Start, error) {
-	e := forming.Evidence{Nodes: reports, Lease: tick, Waited: duration(max(m.node[i].waited, 1) - 1)}
+	e := forming.Evidence{Nodes: reports, Lease: duration(m.ownLease()), Waited: duration(max(m.node[i].waited, 1) - 1)}
 	if m.reachesStore(i) {
 		e.Claim = m.claimEvidence(i)
 	} else if m.store {

@@ -82,7 +82,7 @@ func (m *model) pass() {
 	for i := range m.nodes {
 		switch n := &m.node[i]; {
 		case fresh.has(i):
-			n.waited = 1
+			n.waited = min(n.waited+1, m.ownLease())
 		case n.up && n.group != 0:
 			n.leaderless = min(n.leaderless+1, m.horizon())
 		}
@@ -131,8 +131,8 @@ func (m *model) beat(g uint8) {
 		}
 		return
 	}
-	live := gr.rival == m.claim && m.groups[m.claim].unwritten <= 1
-	gr.rival, gr.valid = m.claim, 0
+	live := gr.rival == m.claim && gr.rivalWrote
+	gr.rival, gr.rivalWrote, gr.valid = m.claim, false, 0
 	if v := forming.Arbitrate(m.standing(leader), m.claimant(), live); v != forming.Prevail {
 		m.obey(leader, v, m.claim, leader)
 		return
@@ -147,6 +147,9 @@ func (m *model) writeClaim(g uint8) {
 	gr := &m.groups[g]
 	if gr.unwritten, gr.overran = 0, false; m.strict && gr.hold == 0 {
 		gr.valid = uint8((forming.ClaimValidity + tick - 1) / tick)
+	}
+	for h := range m.groups {
+		m.groups[h].rivalWrote = m.groups[h].rival == g
 	}
 	for i := range m.nodes {
 		n := &m.node[i]

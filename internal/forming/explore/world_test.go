@@ -25,7 +25,8 @@ type setup struct {
 	running int  // they form the first group; with 0, all nodes are new
 	expect  int  // Expect, which is also the number of voters
 	join    set  // a fixed list of first addresses; if empty, the platform lists the nodes that run
-	session bool // a session has a lease of 15 s; that of SessionTTL is 5 s
+	session bool // a session has a lease of 15 s
+	longTTL bool // the lease of SessionTTL is 15 s instead of 5 s
 
 	complete, durable, store, strict bool
 
@@ -36,12 +37,20 @@ type setup struct {
 	faults int
 }
 
+// ownLease is that of SessionTTL.
+func (s *setup) ownLease() uint8 {
+	if s.longTTL {
+		return 3
+	}
+	return 1
+}
+
 // lease is the longest one in use.
 func (s *setup) lease() uint8 {
 	if s.session {
 		return 3
 	}
-	return 1
+	return s.ownLease()
 }
 
 // horizon is the time beyond which no rule tells two waits apart.
@@ -116,6 +125,7 @@ type group struct {
 
 	valid, hold uint8 // how long a strict group may still serve, and how long it must not
 	rival       uint8 // the group of the other claim that it has seen last
+	rivalWrote  bool  // since then
 
 	// Only the checks read these.
 	leases    uint8 // how long those that it has granted may last
@@ -229,7 +239,7 @@ func (m *model) newest(s set) int {
 }
 
 func (m *model) hasState(i int) bool {
-	return m.node[i].replica && m.groups[m.node[i].group].origin != 0
+	return m.node[i].replica && m.node[i].generation != 0
 }
 
 func (m *model) serves(g uint8) bool {
