@@ -122,7 +122,7 @@ func (f *fleet) surgeDeploy() {
 func (f *fleet) restart(signal stopSignal, pods []*pod) {
 	f.remove(signal, pods...)
 	specs := f.successors(f.naming(), pods...)
-	time.Sleep(f.seconds(0, 0, 1, 6))
+	f.wait(f.seconds(0, 0, 1, 6))
 	f.start(specs...)
 }
 
@@ -143,9 +143,9 @@ func (f *fleet) crashLoop() {
 	p, uptime := f.some(1)[0], pick(f.rand, 300*time.Millisecond, 2*time.Second, 6*time.Second)
 	for range 3 {
 		f.remove(sigkill, p)
-		time.Sleep(restartDelay)
+		f.wait(restartDelay)
 		p = f.start(p.podSpec)[0]
-		time.Sleep(uptime)
+		f.wait(uptime)
 	}
 }
 
@@ -182,10 +182,10 @@ func (f *fleet) blueGreen() {
 	separate := f.exposure.begin(wrongList)
 	f.seeds = &seedList{}
 	f.start(append(f.newSpecs(f.size, false), f.newSpecs(f.nonVoters, true)...)...)
-	time.Sleep(f.seconds(2, 20))
+	f.wait(f.seconds(2, 20))
 	if f.exposure.mayLeadToTwoGroups() {
 		f.faults.Wait()
-		time.Sleep(mergeTime + holdTime) // the checker sees whether both still grant the lock
+		f.wait(mergeTime + holdTime) // the checker sees whether both still grant the lock
 	}
 	f.remove(sigterm, blue...)
 	unlist(blue...)

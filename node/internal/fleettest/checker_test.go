@@ -142,8 +142,8 @@ func (c *checker) checkHistory(ctx context.Context, p *process) {
 	}
 	_, err := p.KV("").Put(ctx, historyKey, nil)
 	require.NoError(c.fleet.t, err)
-	if time.Sleep(2 * writeEvery); c.fleet.store {
-		time.Sleep(backupInterval)
+	if c.fleet.wait(2 * writeEvery); c.fleet.store {
+		c.fleet.wait(backupInterval)
 	}
 	c.hasHistory.Store(true)
 }

@@ -14,7 +14,7 @@ func (f *fleet) during(d time.Duration, undo func(), hazards ...hazard) {
 		ends = append(ends, f.exposure.begin(h))
 	}
 	f.faults.Go(func() {
-		time.Sleep(d)
+		f.wait(d)
 		undo()
 		for _, end := range ends {
 			end()

@@ -105,17 +105,25 @@ func (f *fleet) close() {
 func (f *fleet) newMachine() machine {
 	m := machine{addr: address(len(f.machines))}
 	if f.clocks {
-		m.offset = pick(f.rand, 0, 20*time.Second, 15*time.Minute, 2*time.Hour) * pick[time.Duration](f.rand, -1, 1)
+		m.offset = time.Duration(pick(f.rand, 0, 20, 900, 7200)*pick(f.rand, -1, 1)) * time.Second
 	}
 	for _, other := range f.machines {
 		if f.latencies {
-			f.net.Set(m.addr, other.addr, memnet.Rule{Delay: pick[time.Duration](f.rand, 1, 1, 5, 30, 80) * time.Millisecond})
-			f.net.Set(other.addr, m.addr, memnet.Rule{Delay: pick[time.Duration](f.rand, 1, 1, 5, 30, 80) * time.Millisecond})
+			f.net.Set(m.addr, other.addr, f.link())
+			f.net.Set(other.addr, m.addr, f.link())
 		}
 	}
 	f.machines = append(f.machines, m)
 	return m
 }
+
+// link draws the latency of one direction.
+func (f *fleet) link() memnet.Rule {
+	return memnet.Rule{Delay: time.Duration(pick(f.rand, 1, 1, 5, 30, 80)) * time.Millisecond}
+}
+
+// wait lets the fleet's fake time pass.
+func (*fleet) wait(d time.Duration) { time.Sleep(d) }
 
 // voting returns the pods that may vote.
 func (f *fleet) voting() []*pod {

@@ -279,3 +279,24 @@ func TestClustersWithDirectoriesStayAndReportEachOther(t *testing.T) {
 		require.False(f.t, f.logged("superseded"))
 	})
 }
+
+func TestAClusterWithADirectoryKeepsItsAgeThroughARestart(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	dir := t.TempDir()
+	simulate(t, 1, setup{idle: true, size: 1, list: service, configure: func(cfg *node.Config) {
+		if cfg.Expect, cfg.FoundAlone = 1, true; cfg.Name == "p1" {
+			cfg.Dir = dir
+		}
+	}}, func(f *fleet) {
+		f.net.Partition([]string{address(0)}, []string{address(1)})
+		old := f.serving(f.start(f.newSpecs(1, false)...)...)
+		time.Sleep(time.Minute)
+		f.write(old[0], "history")
+		f.stop(sigterm, old...)
+		newcomer := f.serving(f.start(f.newSpecs(1, false)...)...)
+		f.serving(f.start(specsOf(old...)...)...)
+		f.requireSuperseded(newcomer, f.net.Heal)
+		f.requireValue("history", f.pods...)
+	})
+}

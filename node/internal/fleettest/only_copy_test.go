@@ -66,7 +66,7 @@ func TestASecondNodeIsNotReadyWhileMegabytesAreCopied(t *testing.T) {
 			_, err := pods[1].process.Load().KV("").Put(f.t.Context(), fmt.Sprint("large/", i), value)
 			require.NoError(f.t, err)
 		}
-		time.Sleep(time.Second)
+		f.wait(time.Second)
 		f.net.Set(pods[1].addr, pods[0].addr, memnet.Rule{Delay: time.Millisecond, Rate: 80 << 10})
 		f.roll(sigterm, newName, pods[:1])
 		f.net.Set(pods[1].addr, pods[0].addr, memnet.Rule{Delay: time.Millisecond})

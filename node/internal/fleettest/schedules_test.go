@@ -56,10 +56,10 @@ func drawSetup(seed uint64) setup {
 func (f *fleet) episode() {
 	action := pick(f.rand, f.actions()...)
 	f.injectFaults()
-	time.Sleep(pick(f.rand, 0, 0, 500*time.Millisecond, 6*time.Second))
+	f.wait(pick(f.rand, 0, 0, 500*time.Millisecond, 6*time.Second))
 	action()
 	if f.rand.IntN(4) == 0 {
-		time.Sleep(f.seconds(0, 1, 5))
+		f.wait(f.seconds(0, 1, 5))
 		f.checker.mayLose.Store(true) // the fleet need not be ready yet
 		pick(f.rand, f.crash, f.crashLoop, f.restartSome)()
 	}

@@ -58,7 +58,7 @@ func (f *fleet) await(check func() []error) {
 	if f.joinComplete {
 		patience = recoveryTime - mergeTime // such a fleet should need no operator
 	}
-	for calm, reset := time.Now(), false; ; time.Sleep(50 * time.Millisecond) {
+	for calm, reset := time.Now(), false; ; f.wait(50 * time.Millisecond) {
 		errs := check()
 		switch {
 		case len(errs) == 0:
