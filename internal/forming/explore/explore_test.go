@@ -3,6 +3,7 @@ package explore
 import (
 	"flag"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -13,14 +14,22 @@ var deep = flag.Bool("explore.deep", false, "explore three faults instead of two
 
 func explore(t *testing.T, setups map[string]setup) {
 	testsize.Large(t)
+	if *deep {
+		t.Parallel()
+	} else {
+		defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the heap is small, and most of it is garbage
+	}
 	for _, name := range slices.Sorted(maps.Keys(setups)) {
 		s := setups[name]
 		if s.faults = 2; *deep && s.nodes < 4 {
 			s.faults++
 		}
 		passed := t.Run(name, func(t *testing.T) {
+			if *deep {
+				t.Parallel()
+			}
 			states, trace := search(&s)
-			if t.Logf("%d states with %d nodes and %d faults", states, s.nodes, s.faults); trace != "" {
+			if t.Logf("%s: %d states with %d nodes and %d faults", t.Name(), states, s.nodes, s.faults); trace != "" {
 				t.Fatal(trace)
 			}
 		})

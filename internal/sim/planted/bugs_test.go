@@ -17,7 +17,9 @@ const (
 	wal     = "internal/wal/"
 )
 
-var bugs = []bug{
+var bugs = append(raftBugs, formingBugs...)
+
+var raftBugs = []bug{
 	{
 		name: "a refusal names no commit",
 		rows: []string{"A refused vote carries", "Refused vote or pre-vote"},
@@ -353,12 +355,6 @@ var bugs = []bug{
 		rows: []string{"MsgApp to a lagging follower"},
 		file: wal + "aside.go", find: "lo > a.settled || a.remembers(lo)", with: "!BUG && $0",
 		test: wal + "TestEntriesAreReadAside",
-	},
-	{
-		name: "a silent voter counts as ended",
-		rows: []string{"A cluster without disks"},
-		file: "internal/revival/revival.go", find: "p.Left || answers[p.Addr]", with: "BUG || $0",
-		test: "internal/revival/TestAnyDoubtPreventsARevival",
 	},
 	{
 		name: "a log frame is not verified",
