@@ -21,6 +21,8 @@ type Position struct {
 	Current time.Time   // all that was committed before this time is applied; zero if unknown
 	Voters  int         // their number, as far as the replica has applied changes
 
+	Uptime time.Duration // for which the cluster has had a leader, up to the last applied entry
+
 	Leads      bool
 	Leaderless bool
 	Unseeded   bool // the cluster serves nothing until Replica.Seed has succeeded

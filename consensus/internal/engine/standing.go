@@ -74,6 +74,8 @@ func (e *Engine) standing() forming.Standing {
 	if v := e.member(); v != nil {
 		p := v.Position()
 		s.HasState, s.Unseeded, s.Leads, led = !p.Unseeded, p.Unseeded, p.Leads, !p.Leaderless
+		// The age is kept in memory, and is lost if all nodes restart from their directories, or were of an earlier release.
+		s.Lineage.Age = max(s.Lineage.Age, p.Uptime)
 	}
 	s.Leaderless = e.rivalry.leaderless(led)
 	if verdict := forming.Verdict(e.rivalry.verdict.Load()); verdict != forming.Stay {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
@@ -24,6 +25,7 @@ func (v *Voter) Position() localstate.Position {
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
 	p.Index, p.Rev, p.Base = v.state.applied, v.state.rev, v.state.base
+	p.Uptime = time.Duration(v.state.clock)
 	return p
 }
 

@@ -92,7 +92,7 @@ type publishedState struct {
 	mu            sync.Mutex
 	applied, hash uint64
 	rev           command.Rev
-	base          uint64
+	base, clock   uint64
 }
 
 // publishState is called by whoever has just changed the machine.
@@ -101,6 +101,7 @@ func (v *Voter) publishState() {
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
 	v.state.applied, v.state.hash, v.state.rev, v.state.base = applied, hash, v.machine.Rev(), v.machine.Base()
+	v.state.clock = v.machine.Clock()
 	v.unseeded.Store(v.genesis.Seeded && v.machine.Incarnation == 0)
 }
 
