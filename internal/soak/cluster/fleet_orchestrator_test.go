@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"crypto/rand"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
+
+var previous = flag.String("fleet.previous", "", "this package's test binary of an earlier release, which every second instance then runs")
 
 // gracePeriod is what the manifests of examples/fleet allow for a stop.
 const gracePeriod = 30 * time.Second
@@ -85,7 +88,11 @@ func (f *fleet) start(count int) {
 		i := len(f.procs)
 		name := fmt.Sprint("fleet-", i)
 		require.NoError(f.t, f.net.addHost())
-		cmd := f.net.hosts[i].command(f.program...)
+		program := f.program
+		if *previous != "" && i%2 == 1 && slices.Contains(program, instanceArg) {
+			program = []string{*previous, instanceArg}
+		}
+		cmd := f.net.hosts[i].command(program...)
 		cmd.Dir = f.dir
 		cmd.Env = []string{
 			"GOMAXPROCS=1", "CLATTER_NAME=" + name, "CLATTER_CLUSTER=fleet", "CLATTER_SECRET_FILE=secret",
