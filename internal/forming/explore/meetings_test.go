@@ -183,7 +183,7 @@ func TestTheTableSaysWhichGroupStays(t *testing.T) {
 		exchanges(p.senior.as(a, 0), p.junior.as(b, 0), func(s, j forming.Verdict) {
 			seniorLoses, juniorLoses = seniorLoses || stops(s), juniorLoses || stops(j)
 		})
-		is := func(r role, any ...role) bool { return slices.Contains(any, r) }
+		is := func(r role, among ...role) bool { return slices.Contains(among, r) }
 		check := func(kept bool, promise string) { expect(t, kept, promise, p, a, b) }
 		check(!seniorLoses || !is(a, electing, client), "a node stays that has, or has just had, a leader elsewhere")
 		check(!juniorLoses || !is(b, electing, client), "a node stays that has, or has just had, a leader elsewhere")
@@ -316,7 +316,8 @@ func TestTheNetworkAndTheStoreNeverStopBoth(t *testing.T) {
 		juniorLoses := storeStops(p.junior, b, p.senior, a.Serves()) || b == follower && storeStops(p.junior, leader, p.senior, a.Serves())
 		for _, skew := range skews {
 			exchanges(p.senior.as(a, skew), p.junior.as(b, 0), func(s, j forming.Verdict) {
-				expect(t, !(seniorLoses && (juniorLoses || stops(j))) && !(juniorLoses && stops(s)), "at most one gives way", p, a, b)
+				both := seniorLoses && (juniorLoses || stops(j)) || juniorLoses && stops(s)
+				expect(t, !both, "at most one gives way", p, a, b)
 			})
 		}
 	})
