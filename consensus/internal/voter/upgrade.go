@@ -140,10 +140,14 @@ func (u *upgrader) isNews(state string) bool {
 
 // raiseVersion commits version to, or returns the voters and standbys that do not confirm that they
 // support it. They are asked directly because gossip takes seconds to notice that a node has been
-// stopped for a rollback.
+// stopped for a rollback. Those that do not answer do not hold up the first restore.
 func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.Blocker, error) {
 	seats := v.seats.Load()
-	if found := v.confirmLevels(ctx, seats.All, to); len(found) > 0 {
+	found := v.confirmLevels(ctx, seats.All, to)
+	if v.Unseeded() { // a member that is down could not read the backup either, if it returned with an older build
+		found = slices.DeleteFunc(found, func(b outcome.Blocker) bool { return b.BuildLevel == 0 })
+	}
+	if len(found) > 0 {
 		return found, ctx.Err()
 	}
 	if v.view.Load().busy || v.seats.Load() != seats {
