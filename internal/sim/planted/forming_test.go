@@ -177,6 +177,12 @@ var formingBugs = []bug{
 
 	// Two groups meet.
 	{
+		name: "a replica takes the messages of another group",
+		rows: []string{"Messages with the term of"},
+		file: voter + "epoch.go", find: "*v.epochOfGroup.Load() == epoch", with: "BUG || $0",
+		test: voter + "TestTheFirstTermBindsAReplicaToItsGroup",
+	},
+	{
 		name: "directories give way over the network",
 		file: forming + "meet.go", find: "own.Durable || own.Group.Cluster == 0", with: "!BUG && $0",
 		test: explore + "TestDirectoriesKeepThePromises",
