@@ -114,14 +114,12 @@ func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seed
 }
 
 // callSeeds lets nodes that have restarted at the seed addresses know that their cluster still exists.
-// They cannot find this node themselves. The leader calls while no seed is a member, and every replica
+// They cannot find this node themselves. The leader calls while no seed is a voter in touch, and every replica
 // while there is no leader, since gossip takes seconds to notice a crash.
 func (s *groupSeeker) callSeeds(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
 	count := 3
 	if own.Leaderless == 0 {
-		if count = 1; !own.Leads || slices.ContainsFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool {
-			return !p.Dead && !p.Leaving && p.Cluster != 0 && slices.Contains(seeds, p.Addr)
-		}) {
+		if count = 1; !own.Leads || s.seedVotes(seeds) {
 			return
 		}
 	}
@@ -143,6 +141,15 @@ func (s *groupSeeker) warnSeeds(ctx context.Context, own forming.Standing, seeds
 	if rand.N(len(others)+1) < 3 {
 		s.meetSome(ctx, slices.DeleteFunc(seeds, func(seed netip.AddrPort) bool { return seed == s.e.cfg.Transport.Self().Addr }), 1)
 	}
+}
+
+// seedVotes reports whether a seed that stays is a voter that answers this leader.
+func (s *groupSeeker) seedVotes(seeds []netip.AddrPort) bool {
+	inTouch := s.e.Status().Lag
+	return slices.ContainsFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool {
+		_, follows := inTouch[p.Name]
+		return follows && !p.Dead && !p.Leaving && p.Cluster != 0 && slices.Contains(seeds, p.Addr)
+	})
 }
 
 // meetSome starts meetings with count of the addresses, chosen at random.
