@@ -37,7 +37,7 @@ func (m *model) starts(try attempt) {
 		}
 	}
 	m.censuses(func(heir int, nodes set, start forming.Start, err error) {
-		if err == nil && !m.storeIsForeign(heir, start) {
+		if err == nil && (!m.storeIsForeign(heir) || !m.hasState(heir)) {
 			try("re-form around "+name(heir), nodes, func(m *model) { m.reform(heir, nodes, start) })
 		}
 	})
@@ -209,9 +209,9 @@ func (m *model) decide(i int, reports []forming.Report) (forming.Start, error) {
 	return start, err
 }
 
-// storeIsForeign reports whether lossStore.Continue refuses, because another cluster has taken the store.
-func (m *model) storeIsForeign(heir int, start forming.Start) bool {
-	return m.claim != 0 && (m.hasState(heir) || start.FromStore) && m.groups[m.claim].cluster != m.groups[m.node[heir].group].cluster
+// storeIsForeign reports whether another cluster has taken the store. lossStore.Continue then continues no state.
+func (m *model) storeIsForeign(heir int) bool {
+	return m.claim != 0 && m.groups[m.claim].cluster != m.groups[m.node[heir].group].cluster
 }
 
 // reform follows Engine.revive.
@@ -228,7 +228,7 @@ func (m *model) reform(heir int, nodes set, start forming.Start) {
 	g := m.newGroup()
 	next := group{epoch: uint32(forming.NextEpoch(epoch, randomID(g))), cluster: lost.cluster, voters: 1}
 	switch {
-	case m.claim != 0 && (m.hasState(heir) || start.FromStore):
+	case m.claim != 0 && !m.storeIsForeign(heir) && (m.hasState(heir) || start.FromStore):
 		next.origin = claim.origin
 	case m.hasState(heir):
 		next.origin = lost.origin

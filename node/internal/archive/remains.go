@@ -33,6 +33,9 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore
 		return r, err
 	}
 	if own, other := p.latest(r.Group.Cluster); other.generation > 0 && other.generation >= own.generation {
+		if r.State == nil { // it continues the other cluster, as a new one would
+			return r, nil
+		}
 		return r, fmt.Errorf("%w (%s)", errConflict, a.folder.path(other.String()))
 	}
 	if fromStore {
