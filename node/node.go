@@ -257,7 +257,8 @@ var ErrClusterConflict = errors.New("the directory is not of the cluster")
 // A nil result also means that the next node of a rolling restart may stop. A voter or standby has
 // caught up with the log. A node that came back without its log has had its vote restored. A node
 // that starts without state while a voter is down waits until that voter is back or replaced, which
-// takes [Config].ReplaceAfter. Calls do not wait for any of this.
+// takes [Config].ReplaceAfter. If the only voter has no Dir, a node that may vote waits until a standby has
+// the state. Calls do not wait for any of this.
 func (n *Node) Ready(ctx context.Context) error {
 	if err := n.engine.Ready(ctx); err != nil {
 		return fmt.Errorf("node %s: %w", n.name, err)

@@ -158,3 +158,12 @@ func (k *Coder) Raw(b []byte) {
 		k.Buf, b = append(k.Buf, b[:n]...), b[n:]
 	}
 }
+
+// Unshared is the Locker for a machine that no other goroutine uses.
+type Unshared struct{}
+
+// Lock does nothing.
+func (Unshared) Lock() {}
+
+// Unlock does nothing.
+func (Unshared) Unlock() {}

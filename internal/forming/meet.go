@@ -14,6 +14,10 @@ const (
 	NewcomerAge = 10 * time.Minute
 )
 
+// TokenAdvice is for the operator of a group that has outlasted a younger one. Tokens follow the clock only at
+// the start of a group, so those of the younger one may be higher.
+const TokenAdvice = "if a resource has seen a token of the other cluster, it refuses those of this one; to raise them, stop the writers, save a backup and restore it"
+
 // Standing is what a node says about itself and its group when it meets another node.
 type Standing struct {
 	Name    string  `msgpack:"n"`
@@ -28,6 +32,9 @@ type Standing struct {
 
 	// Leaderless is how long the node has had no leader. It is 0 while it has one.
 	Leaderless time.Duration `msgpack:"t,omitempty"`
+
+	// LeaderAddr is where the leader of its group listens, if it knows that.
+	LeaderAddr string `msgpack:"a,omitempty"`
 
 	// Lease is that of the node's own session.
 	Lease time.Duration `msgpack:"e,omitempty"`
@@ -130,10 +137,11 @@ func claimsAfter(a, b Standing) bool {
 }
 
 // Arbitrate returns what the replica own does about the claim of another group in its store, where it is the
-// latest. claim has that group and its lineage, and live says that it was seen to change.
+// latest. claim has that group, its lineage and, as Leaderless, its silence; live says that it was seen to change.
 //
 // A later generation of the same lineage has replaced this group, whether it still runs or not, because it
-// may have issued higher tokens. Any other claim stops a group only while it is live, so that old files stop nothing.
+// may have issued higher tokens. A claim of the same generation that stays silent is of a group that has lost
+// the race for it. Any other claim stops a group only while it is live, so that old files stop nothing.
 // A newcomer that has ended, perhaps by giving way, does not keep the store.
 //
 // Two origins on one store are at least ClaimSilence apart, which in time is no longer clearly older. Then only
@@ -142,12 +150,15 @@ func Arbitrate(own, claim Standing, live bool) Verdict {
 	lead := own.Lineage.Age - claim.Lineage.Age
 	older := clearlyOlder(own, claim) || own.Leads && lead > 2*Heartbeat
 	younger := clearlyOlder(claim, own) || own.Leads && lead < -Heartbeat
-	switch kin := related(own, claim); {
+	tied := claim.Lineage.Generation == own.Lineage.Generation
+	switch kin, later := related(own, claim), compareGenerations(claim, own) > 0; {
 	case own.Durable || !own.HasState || !own.Lineage.Claimed || !claim.Lineage.Known():
 		return Stay
-	case kin && compareGenerations(claim, own) > 0 && own.Group.Cluster == claim.Group.Cluster:
+	case kin && later && tied && !live:
+		return verdictIf(own.Serves() && claim.Leaderless >= ClaimSilence, Prevail)
+	case kin && later && own.Group.Cluster == claim.Group.Cluster:
 		return verdictIf(own.Serves(), StopGroup) // without a leader, it may be about to join that group
-	case kin && compareGenerations(claim, own) > 0, !kin && live && younger:
+	case kin && later, !kin && live && younger:
 		return StopGroup
 	}
 	return verdictIf(own.Serves() && (related(own, claim) || older && (live || claim.Lineage.Age < NewcomerAge)), Prevail)

@@ -86,8 +86,8 @@ type Replica interface {
 	// Ask returns the standings of the nodes that answer at addrs. The question changes nothing there.
 	Ask(ctx context.Context, addrs []string) []forming.Standing
 
-	// GiveWay stops this node's group for the one that the store names.
-	GiveWay(to forming.Standing)
+	// GiveWay stops the group own for the one that the store names, unless this node has left own meanwhile.
+	GiveWay(own forming.Group, to forming.Standing)
 
 	// Superseded returns a context that is cancelled, with the reason as its cause, when this node must stop
 	// because another group has taken the place of its own.
@@ -124,4 +124,8 @@ type Store interface {
 	// Continue takes the next generation for the group of the remains, and with fromStore replaces their
 	// state by the newest backup. After an error the group must not start.
 	Continue(ctx context.Context, r Remains, fromStore bool) (Remains, error)
+
+	// Abandon removes the claim of a group that Continue has prepared and that does not start. It would
+	// otherwise stop the earlier group, if that recovers.
+	Abandon(context.Context, Remains) error
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/codec"
@@ -76,7 +75,7 @@ func (m *Machine) IntoPieces(to Destination) (iter.Seq[*command.Restore], error)
 	var whole arrival
 	begin := func(size int64) error { whole.size = uint64(size); return nil }
 	add := func(data []byte) error { whole.add(data); return nil }
-	if err := m.freeze(codec.ThirdReleaseWriter).Encode(&sync.Mutex{}, begin, add); err != nil {
+	if err := m.freeze(codec.ThirdReleaseWriter).Encode(codec.Unshared{}, begin, add); err != nil {
 		return nil, err
 	}
 	return pieces(whole.checksum(), whole.size, whole.blocks), nil

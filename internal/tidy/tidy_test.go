@@ -55,7 +55,7 @@ var floors = map[string][]string{
 	"consensus/internal/bootstrap":  {"internal/outcome", "internal/founding", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
 	"consensus/internal/client":     {"internal/vfs", "internal/outcome", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
 	"consensus/internal/voter":      {"internal/machine", "internal/outcome", "internal/founding", "internal/voters", "internal/replica", "internal/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap"},
-	"consensus/internal/engine":     {"internal/outcome", "internal/founding", "internal/voters", "internal/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter"},
+	"consensus/internal/engine":     {"internal/machine", "internal/outcome", "internal/founding", "internal/voters", "internal/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter"},
 	"consensus/internal/enginetest": {"internal/vfs", "transport", "transport/memnet", "consensus/internal/config", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter", "consensus/internal/engine"},
 
 	"transport":                           {"internal/wire", "transport/internal/identity", "transport/internal/seal", "transport/internal/tunnel"},
@@ -227,7 +227,7 @@ func TestLibrariesStayInTheirRooms(t *testing.T) {
 }
 
 // cores decide: same input, same output. What they may not touch.
-var cores = []string{"workqueue/internal/placement", "internal/codec", "internal/command", "internal/machine", "internal/permit", "internal/founding", "internal/voters", "internal/replica"}
+var cores = []string{"workqueue/internal/placement", "internal/codec", "internal/command", "internal/machine", "internal/permit", "internal/forming", "internal/founding", "internal/voters", "internal/replica"}
 
 var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "io/fs", "syscall"}
 
@@ -382,7 +382,7 @@ var realTime = map[string]string{
 // usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
 	for n := range ast.Preorder(f.text) {
-		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble" || id.Name == "withCharter" || id.Name == "trials") {
+		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble" || id.Name == "withCharter" || id.Name == "trials" || id.Name == "simulate") {
 			return true
 		}
 	}

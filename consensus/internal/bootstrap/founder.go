@@ -64,6 +64,8 @@ type Bootstrapper struct {
 	lacks  error           // what Judge said last
 	high   founding.Ballot // highest ballot that others told of
 	broken error           // the store failed: no answers any more
+
+	outwaitLimit time.Time // see Outwait
 }
 
 // New returns a Bootstrapper that continues from id. It calls enter when a peer reports the

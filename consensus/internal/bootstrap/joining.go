@@ -93,11 +93,18 @@ func (f *Bootstrapper) Called(from string) {
 	f.called.Store(&delay{fmt.Errorf("%s belongs to a cluster, and this node has not been able to join it yet", from), time.Now().Add(callHold)})
 }
 
-// Outwait delays the bootstrap until the leases of a node of an earlier cluster have expired. Only the first
-// call counts, because a node that may not vote must not be able to prevent a bootstrap.
+// Outwait delays the bootstrap until the leases of a node of an earlier cluster have expired. All such delays end
+// within the longest lease after the first, because a node that may not vote must not be able to prevent a bootstrap.
 func (f *Bootstrapper) Outwait(holder string, lease time.Duration) {
-	lease = min(lease, max(f.cfg.ReviveAfter, forming.MaxLease))
-	f.outwaited.CompareAndSwap(nil, &delay{fmt.Errorf("%s has outlived an earlier cluster, so the bootstrap waits for its leases to expire", holder), time.Now().Add(lease)})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.outwaitLimit.IsZero() {
+		f.outwaitLimit = time.Now().Add(max(f.cfg.ReviveAfter, forming.MaxLease))
+	}
+	until := time.Now().Add(min(lease, time.Until(f.outwaitLimit)))
+	if d := f.outwaited.Load(); d == nil || until.After(d.until) {
+		f.outwaited.Store(&delay{fmt.Errorf("%s has outlived an earlier cluster, so the bootstrap waits for its leases to expire", holder), until})
+	}
 }
 
 // delayed returns the reason for a delay that still lasts, or nil.
@@ -121,7 +128,7 @@ func (f *Bootstrapper) withoutOrphans(peers []config.Peer) []config.Peer {
 		kept[p.Cluster] = kept[p.Cluster] || !p.NoDir || !p.Dead && !p.NonVoter
 	}
 	return slices.DeleteFunc(slices.Clone(peers), func(p config.Peer) bool {
-		if !kept[p.Cluster] && !p.Dead {
+		if !kept[p.Cluster] && !p.Dead && f.outwaited.Load() == nil { // its call tells its own lease
 			f.Outwait(p.Name, f.cfg.ReviveAfter)
 		}
 		return !kept[p.Cluster]

@@ -44,7 +44,7 @@ type Engine struct {
 	suspendedBy atomic.Pointer[suspensionReport] // nil unless another node leads and serves no calls
 	backupStore atomic.Pointer[localstate.Store]
 	census      census
-	lineage     lineage
+	lineage     lineages
 	rivalry     rivalry
 
 	told atomic.Pointer[voter.Members] // the seats, as a voter told a node outside the group; nil before
@@ -323,7 +323,8 @@ func (e *Engine) Client() *client.Client { return e.client }
 // is not ready, although its Client works: the error is that of [Engine.Err].
 //
 // The first time, it also waits until the redundancy that this node stands for is back: the vote of
-// its predecessor, a vacant vote, or on a node without state a voter that is down.
+// its predecessor, a vacant vote, or on a node without state a voter that is down. If the only voter has
+// no directory, it waits until a standby has the state.
 //
 // A new cluster whose nodes all run this build has reached the newest cluster version by then.
 func (e *Engine) Ready(ctx context.Context) error {

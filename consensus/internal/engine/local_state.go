@@ -34,8 +34,8 @@ func (s localState) Inherit(g forming.Group, l forming.Lineage) {
 	}
 }
 
-func (s localState) GiveWay(to forming.Standing) {
-	s.e.giveWay(forming.StopGroup, to, "the backup store")
+func (s localState) GiveWay(own forming.Group, to forming.Standing) {
+	s.e.giveWay(forming.StopGroup, own, to, "the backup store")
 }
 
 // held returns the replica of a member, or the one that a leaving node keeps after its removal.

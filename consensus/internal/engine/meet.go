@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -27,8 +28,9 @@ type rivalry struct {
 	supersede  context.CancelCauseFunc
 	verdict    atomic.Uint32 // the forming.Verdict by which this node stops
 
-	lastLed atomic.Pointer[time.Time]     // when it last had a leader of its own group, or else joined
-	beaten  atomic.Pointer[forming.Group] // the last group that this node has made give way
+	lastLed atomic.Pointer[time.Time]      // when it last had a leader of its own group, or else joined
+	beaten  atomic.Pointer[forming.Group]  // the last group that this node has made give way
+	lead    atomic.Pointer[netip.AddrPort] // the leader of a serving group, after a meeting that has decided nothing
 }
 
 // leaderless records whether the node has a leader now, and returns for how long it has had none.
@@ -55,7 +57,7 @@ func (e *Engine) answerMember(ctx context.Context, _ transport.Peer, req []byte)
 }
 
 func (e *Engine) answerMeeting(who transport.Identity, req []byte) []byte {
-	own := e.standing()
+	own := e.introduction()
 	if other, err := e.readStanding(who, req); err == nil {
 		e.met(own, other, false)
 	}
@@ -65,7 +67,7 @@ func (e *Engine) answerMeeting(who transport.Identity, req []byte) []byte {
 
 // meetAt meets the node at an address, and returns its standing.
 func (e *Engine) meetAt(ctx context.Context, addr netip.AddrPort) (forming.Standing, error) {
-	own := e.standing()
+	own := e.introduction()
 	req, _ := wire.Marshal(&own)
 	who, b, err := e.cfg.Transport.CallAt(ctx, addr, req)
 	if err != nil {
@@ -78,8 +80,8 @@ func (e *Engine) meetAt(ctx context.Context, addr netip.AddrPort) (forming.Stand
 	return other, err
 }
 
-// meetMember meets a node of this cluster, and reports whether that knew the lineage of the same group.
-func (e *Engine) meetMember(ctx context.Context, name string) bool {
+// meetMember meets a node of this cluster, and returns its standing.
+func (e *Engine) meetMember(ctx context.Context, name string) (forming.Standing, error) {
 	ctx, cancel := e.requestContext(ctx)
 	defer cancel()
 	own := e.standing()
@@ -90,13 +92,25 @@ func (e *Engine) meetMember(ctx context.Context, name string) bool {
 		return nil
 	})
 	if err != nil {
-		return false
+		return forming.Standing{}, err
 	}
 	other, err := e.readStanding(who, b)
 	if err == nil {
 		e.met(own, other, true)
 	}
-	return err == nil && other.Group == own.Group && other.Lineage.Known()
+	return other, err
+}
+
+// mayRemove reports whether a peer's word that this node was removed is to be believed. Another group of the
+// cluster has removed all earlier members, but whether a replica gives up its state for that group is for
+// their meeting to decide. Earlier releases do not tell their group.
+func (e *Engine) mayRemove(ctx context.Context, peer string) bool {
+	own := e.standing()
+	if !own.HasState || own.Durable || e.cfg.ReviveAfter == 0 {
+		return true
+	}
+	other, err := e.meetMember(ctx, peer)
+	return voter.RemoteCode(err) == transport.NotFound || err == nil && other.Group == own.Group
 }
 
 // Ask implements localstate.Replica.
@@ -131,17 +145,32 @@ func (e *Engine) met(own, other forming.Standing, asked bool) {
 		e.lineage.merge(own.Group, other.Lineage)
 	}
 	if forming.Meet(other, own, !asked) == forming.StopGroup {
-		e.rivalry.beaten.Store(&other.Group)
+		e.prevail(own, other)
 	}
 	verdict := forming.Meet(own, other, asked)
 	if beaten := e.rivalry.beaten.Load(); verdict == forming.StopGroup && beaten != nil && *beaten == other.Group {
 		return // the news has not reached all of its nodes yet
 	}
+	if addr, err := netip.ParseAddrPort(other.LeaderAddr); err == nil && verdict == forming.Stay && other.MayVote && own.Serves() && own.Group != other.Group {
+		e.rivalry.lead.Store(&addr) // the two leaders may have to meet, and neither need know of the other
+	}
 	if verdict == forming.Rejoin {
 		e.background(func() { e.rejoin(own.Group) })
 	} else if verdict != forming.Stay {
-		e.giveWay(verdict, other, display.Name(other.Name))
+		e.giveWay(verdict, own.Group, other, display.Name(other.Name))
 	}
+}
+
+// prevail records that the group of other gives way to this node's, and logs that once.
+func (e *Engine) prevail(own, other forming.Standing) {
+	if last := e.rivalry.beaten.Swap(&other.Group); last != nil && *last == other.Group || !other.HasState {
+		return
+	}
+	log := e.cfg.Logger.With("node", e.cfg.Name, "other", display.Name(other.Name))
+	if e.founder.Genesis().Seeded && own.Lineage.Origin != other.Lineage.Origin {
+		log = log.With("advice", forming.TokenAdvice)
+	}
+	log.Warn("consensus: a second cluster of the same name gives way to this one; it may have granted the same locks, and its writes are not merged")
 }
 
 // rejoin drops this node's replica of a group that has been re-formed without it.
@@ -154,10 +183,10 @@ func (e *Engine) rejoin(lost forming.Group) {
 }
 
 // giveWay stops this node for good, and with forming.StopGroup tells the others. witness has shown it the
-// other group. It does not block.
-func (e *Engine) giveWay(verdict forming.Verdict, other forming.Standing, witness string) {
+// other group. A verdict about a group that the node has left since is void. It does not block.
+func (e *Engine) giveWay(verdict forming.Verdict, about forming.Group, other forming.Standing, witness string) {
 	own := e.standing()
-	if !e.rivalry.verdict.CompareAndSwap(uint32(forming.Stay), uint32(verdict)) {
+	if own.Group != about || !e.rivalry.verdict.CompareAndSwap(uint32(forming.Stay), uint32(verdict)) {
 		return
 	}
 	cause := fmt.Errorf("%w: %s; restart this node, so that it joins that cluster", outcome.ErrSuperseded, whySuperseded(own, other, witness))
@@ -170,7 +199,7 @@ func (e *Engine) giveWay(verdict forming.Verdict, other forming.Standing, witnes
 		var wg sync.WaitGroup
 		for _, p := range e.cfg.Roster.Peers() {
 			if verdict == forming.StopGroup && !p.Dead && !p.Leaving {
-				wg.Go(func() { e.meetMember(e.ctx, p.Name) })
+				wg.Go(func() { _, _ = e.meetMember(e.ctx, p.Name) }) // one that is missed becomes stranded
 			}
 		}
 		wg.Wait()

@@ -143,13 +143,19 @@ func (e *Engine) considerRevival(ctx context.Context, a *revivalAttempt) error {
 
 // revive makes this node the only voter. It raises its veto before its last census, so of two nodes
 // that try at once, at least one sees the other and gives up.
-func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) error {
+func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) (err error) {
 	e.census.reviving.Store(true)
 	defer e.census.reviving.Store(false)
 	from, err := e.remains(ctx, d)
 	if err != nil {
 		return err
 	}
+	var started bool
+	defer func() {
+		if store := e.backupStore.Load(); store != nil && !started && ctx.Err() == nil {
+			err = errors.Join(err, (*store).Abandon(ctx, from))
+		}
+	}()
 	next, err := e.server.PrepareRevival(ctx, e.founder.Genesis(), from, d.reports)
 	if err != nil {
 		return err
@@ -168,6 +174,7 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) erro
 	case start.Heir != e.cfg.Name || last[0].Index != d.reports[0].Index:
 		return errors.New("a replica has applied more entries meanwhile")
 	}
+	started = true
 	e.lineage.merge(from.Group, from.Lineage)
 	if err := e.replaceLog(next); err != nil {
 		return err

@@ -153,11 +153,12 @@ func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
 	if len(names) == 0 {
 		return voter.MemberUnknown
 	}
-	ctx, cancel := e.requestContext(ctx)
+	name := names[turn%len(names)]
+	limited, cancel := e.requestContext(ctx)
 	defer cancel()
-	b, err := e.cfg.Transport.Call(ctx, names[turn%len(names)], voter.MethodMembers, e.seatRequest(id))
+	b, err := e.cfg.Transport.Call(limited, name, voter.MethodMembers, e.seatRequest(id))
 	knows, all, bad := voter.ReadMembers(b)
-	if err != nil || bad != nil || len(all.All) == 0 {
+	if err != nil || bad != nil || len(all.All) == 0 || knows == voter.MemberRemoved && !e.mayRemove(ctx, name) {
 		return voter.MemberUnknown
 	}
 	e.told.Store(all)

@@ -10,7 +10,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/transport"
 )
 
 const (
@@ -73,7 +75,11 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 // learnLineage has a replica ask each new leader. The leader learns from the question too.
 func (s *groupSeeker) learnLineage(ctx context.Context, own forming.Standing) {
 	term, leader, _ := s.e.hint.Read()
-	if own.Serves() && !own.Leads && leader != "" && term != s.learnedIn && s.e.meetMember(ctx, leader) {
+	if !own.Serves() || own.Leads || leader == "" || term == s.learnedIn {
+		return
+	}
+	other, err := s.e.meetMember(ctx, leader)
+	if voter.RemoteCode(err) == transport.NotFound || err == nil && other.Group == own.Group && other.Lineage.Known() {
 		s.learnedIn = term
 	}
 }
@@ -101,6 +107,9 @@ func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seed
 	due := time.Since(s.seedAskAt) >= askSeedEvery
 	if !own.Durable || due { // two clusters with directories stay side by side for good
 		s.meetSome(ctx, replicas, 1)
+		if leader := s.e.rivalry.lead.Swap(nil); leader != nil {
+			s.meetSome(ctx, []netip.AddrPort{*leader}, 1)
+		}
 	}
 	if due {
 		s.seedAskAt = time.Now()

@@ -1,46 +1,58 @@
 package engine
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
 )
 
-// lineage is what a node knows about where the state of its group comes from. It learns that from the
-// store or from its leader, unless it has started the group itself.
-type lineage struct {
-	mu    sync.Mutex // guards what follows
-	group forming.Group
-	known forming.Lineage
-	at    time.Time // when known.Age was current
+// lineages is what a node knows about where the state of a group comes from. It learns that from the store
+// or from its leader, unless it has started the group itself. While its cluster re-forms, it knows two groups.
+type lineages struct {
+	mu    sync.Mutex // guards known
+	known map[forming.Group]datedLineage
 }
 
-// of returns the lineage of g, which is zero unless g is the last group that merge was given.
-func (l *lineage) of(g forming.Group) forming.Lineage {
+type datedLineage struct {
+	forming.Lineage
+	at time.Time // when Age was current
+}
+
+func (d datedLineage) current() forming.Lineage {
+	if d.Known() {
+		d.Age += time.Since(d.at)
+	}
+	return d.Lineage
+}
+
+// maxLineages is the number of groups from which on earlier ones are forgotten.
+const maxLineages = 8
+
+// of returns the lineage of g, or zero.
+func (l *lineages) of(g forming.Group) forming.Lineage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.current(g)
+	return l.known[g].current()
 }
 
-func (l *lineage) current(g forming.Group) forming.Lineage {
-	if l.group != g || l.at.IsZero() {
-		return forming.Lineage{}
+func (l *lineages) merge(g forming.Group, news forming.Lineage) {
+	if !news.Known() {
+		return
 	}
-	known := l.known
-	known.Age += time.Since(l.at)
-	return known
-}
-
-func (l *lineage) merge(g forming.Group, news forming.Lineage) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if news.Known() {
-		l.group, l.known, l.at = g, l.current(g).Merge(news), time.Now()
+	if l.known == nil {
+		l.known = map[forming.Group]datedLineage{}
+	} else if len(l.known) >= maxLineages {
+		maps.DeleteFunc(l.known, func(earlier forming.Group, _ datedLineage) bool { return earlier.Epoch < g.Epoch })
 	}
+	l.known[g] = datedLineage{l.known[g].current().Merge(news), time.Now()}
 }
 
 // storeDecidesLineage reports whether the cluster got its first state from a backup store.
@@ -81,6 +93,20 @@ func (e *Engine) standing() forming.Standing {
 	if verdict := forming.Verdict(e.rivalry.verdict.Load()); verdict != forming.Stay {
 		s.Superseded = verdict == forming.StopGroup
 		s.MayVote = s.MayVote && s.Superseded // a node that stops alone speaks for no group
+	}
+	return s
+}
+
+// introduction is the standing for a node that may be of another group.
+func (e *Engine) introduction() forming.Standing {
+	s := e.standing()
+	if s.Leads {
+		s.LeaderAddr = e.cfg.Transport.Self().Addr.String()
+	} else if _, leader, _ := e.hint.Read(); s.Serves() {
+		peers := e.cfg.Roster.Peers()
+		if i := slices.IndexFunc(peers, func(p config.Peer) bool { return p.Name == leader }); i >= 0 {
+			s.LeaderAddr = peers[i].Addr.String()
+		}
 	}
 	return s
 }

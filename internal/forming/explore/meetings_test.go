@@ -289,6 +289,11 @@ func TestTheStoreSaysWhichGroupStays(t *testing.T) {
 			switch {
 			case !p.senior.Claimed:
 				check(senior(true) == forming.Stay && junior(true) == forming.Stay, "a store says nothing to a group that has never owned one")
+			case p.related && p.senior.Generation == p.junior.Generation:
+				silent := p.senior.claim(delay)
+				silent.Leaderless = forming.ClaimSilence
+				check(stops(junior(true)) && junior(false) == forming.Stay && forming.Arbitrate(p.junior.as(leader, 0), silent, false) == forming.Prevail,
+					"a claim that has lost the race for a generation stops nothing")
 			case p.related:
 				check(stops(junior(true)) && stops(junior(false)), "a claim of a later generation counts even if that group has ended")
 			case p.lead() >= 15*time.Second: // no group starts sooner after the last claim of another

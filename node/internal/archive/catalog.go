@@ -43,7 +43,7 @@ type file struct {
 type catalog struct {
 	claims, backups []file
 	unknown         []string // never restored or deleted
-	reservations    []uint64 // generations
+	reservations    []file   // only names and generations
 }
 
 func newCatalog(objects []backup.Object) (c catalog) {
@@ -52,7 +52,8 @@ func newCatalog(objects []backup.Object) (c catalog) {
 		parts := nameForm.FindStringSubmatch(f.name)
 		if parts == nil {
 			if generation, ok := parseReservation(f.name); ok {
-				c.reservations = append(c.reservations, generation)
+				f.generation = generation
+				c.reservations = append(c.reservations, f)
 			} else if !strings.HasPrefix(f.name, ".") {
 				c.unknown = append(c.unknown, f.name)
 			}

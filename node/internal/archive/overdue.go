@@ -14,6 +14,7 @@ const overdueGrace = 5 * time.Second
 // arrivals is what a replica has seen of the backups that others write. It has only local times, so
 // the clocks of other machines do not matter.
 type arrivals struct {
+	owner     owner     // of the folder at the last look; a new group has an interval for its first backup
 	known     []string  // the names of this cluster's backups at the last look, and of those saved here since
 	overdueAt time.Time // unless another node saves a backup before; zero before the first look
 	standsIn  bool      // this node has saved a backup in the leader's place, and no other node has since
@@ -32,9 +33,10 @@ func (a *Archiver) noteArrivals(c catalog) {
 			}
 		}
 		arrived := slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(s.arrivals.known, name) })
-		if s.arrivals.known = names; !arrived && !s.arrivals.overdueAt.IsZero() {
+		if s.arrivals.known = names; !arrived && !s.arrivals.overdueAt.IsZero() && s.arrivals.owner == s.owner {
 			return
 		}
+		s.arrivals.owner = s.owner
 		// The random part lets one replica go first, whose backup then holds back the others.
 		wait := a.cfg.Interval + overdueGrace + 2*s.saveTime + rand.N(max(a.cfg.Interval/2, 4*s.saveTime, overdueGrace))
 		ended, s.arrivals.standsIn, s.arrivals.overdueAt = s.arrivals.standsIn, false, time.Now().Add(wait)

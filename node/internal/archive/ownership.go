@@ -15,11 +15,11 @@ var errConflict = errors.New("another cluster of the same name owns the backup s
 
 // survey lists the folder, and checks that it belongs to this group. With mayClaim, an empty one does.
 func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (catalog, error) {
-	self := a.cfg.Replica.Standing()
 	c, err := a.folder.list(ctx)
 	if err != nil {
 		return c, err
 	}
+	self := a.cfg.Replica.Standing()
 	own, other := c.latest(cluster)
 	if other.generation < own.generation {
 		if other, err = a.identify(ctx, c, own, self); err != nil {
@@ -81,14 +81,17 @@ func (a *Archiver) contest(ctx context.Context, c catalog, rival owner, self for
 		return owner{}, errors.Join(conflict, err)
 	}
 	var live bool
-	a.update(func(s *state) { live = s.rival.see(rival, stored) })
 	other := forming.Standing{Group: stored.group(rival), Lineage: stored.lineage(rival)}
+	a.update(func(s *state) {
+		live = s.rival.see(rival, stored)
+		other.Leaderless = s.rival.silent
+	})
 	if !other.Lineage.Known() && live && stored.Backup != "" { // an earlier release has restored a backup
 		other.Lineage.Origin = self.Lineage.Origin
 	}
 	switch forming.Arbitrate(self, other, live) {
 	case forming.StopGroup:
-		a.cfg.Replica.GiveWay(other)
+		a.cfg.Replica.GiveWay(self.Group, other)
 	case forming.Prevail:
 		if !self.Leads {
 			break
@@ -99,7 +102,7 @@ func (a *Archiver) contest(ctx context.Context, c catalog, rival owner, self for
 			return owner{}, errors.Join(conflict, err)
 		}
 		a.cfg.Replica.Inherit(self.Group, l)
-		a.cfg.Logger.Warn("backups: a cluster with a shorter history had claimed the store, and this one has taken it back", "other", a.folder.path(rival.String()))
+		a.cfg.Logger.Warn("backups: a cluster with a shorter history had claimed the store, and this one has taken it back", "other", a.folder.path(rival.String()), "advice", forming.TokenAdvice)
 		return a.known().owner, nil
 	default:
 	}

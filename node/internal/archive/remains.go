@@ -60,3 +60,10 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore
 	r.Lineage, err = a.takeOver(ctx, p, r.Group, r.Lineage, next)
 	return r, err
 }
+
+func (s lossStore) Abandon(ctx context.Context, r localstate.Remains) error {
+	if !r.Lineage.Claimed {
+		return nil
+	}
+	return s.a.folder.delete(ctx, owner{generation: r.Lineage.Generation, cluster: r.Group.Cluster}.claimName())
+}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 // name of a reservation depends on the generation alone, so only one group gets it. It begins with a dot,
 // so earlier releases ignore it.
 
-var reservationForm = regexp.MustCompile(`^\.(\d{8})\.generation$`)
+var reservationForm = regexp.MustCompile(`^\.(\d{8})(?:-[0-9a-f]+)?\.generation$`)
 
 func reservationName(generation uint64) string { return fmt.Sprintf(".%08d.generation", generation) }
 
@@ -71,8 +72,8 @@ func (r *reservations) count(failed bool) int {
 // reserve returns the generation that g may claim, which is first or a later one. It passes over the
 // reservations of groups that have not written their claims within forming.ClaimSilence.
 func (a *Archiver) reserve(ctx context.Context, c catalog, g forming.Group, first uint64) (uint64, error) {
-	for _, generation := range c.reservations {
-		a.reservations.age(generation) // so that the waits for several of them overlap
+	for _, f := range c.reservations {
+		a.reservations.age(f.generation) // so that the waits for several of them overlap
 	}
 	holder := fmt.Appendf(nil, `{"cluster":"%016x","epoch":"%d"}`+"\n", g.Cluster, g.Epoch)
 	for generation := first; ; generation++ {
@@ -99,6 +100,33 @@ func (a *Archiver) reserve(ctx context.Context, c catalog, g forming.Group, firs
 	}
 }
 
+// mark makes sure that no other group of the cluster claims the same generation as g, which has re-formed. Their
+// claims would have the same name, so neither could find the other's. Each therefore first writes an object
+// whose name has its epoch, and then looks for others. This needs no conditional writes.
+func (a *Archiver) mark(ctx context.Context, g forming.Group, generation uint64) error {
+	name := fmt.Sprintf(".%08d-%x.generation", generation, g.Epoch)
+	if err := a.folder.put(ctx, name, strings.NewReader("\n"), 1); err != nil {
+		return err
+	}
+	c, err := a.folder.list(ctx)
+	if slices.ContainsFunc(c.reservations, func(f file) bool { return f.generation == generation && isMark(f) && f.name != name }) {
+		return errRace
+	}
+	return err
+}
+
+func isMark(f file) bool { return f.name != reservationName(f.generation) }
+
+// lastMarked returns the highest generation that a re-formed group has marked, or 0.
+func (c catalog) lastMarked() (generation uint64) {
+	for _, f := range c.reservations {
+		if isMark(f) {
+			generation = max(generation, f.generation)
+		}
+	}
+	return generation
+}
+
 // putIfAbsent writes an object that must not exist. Its errors are those of backup.ConditionalStore.
 func (f *folder) putIfAbsent(ctx context.Context, name string, data []byte) error {
 	store, ok := f.store.(backup.ConditionalStore)
@@ -112,9 +140,9 @@ func (f *folder) putIfAbsent(ctx context.Context, name string, data []byte) erro
 
 // reservationsBefore returns the reservations of earlier generations.
 func (c catalog) reservationsBefore(generation uint64) (old []file) {
-	for _, g := range c.reservations {
-		if g < generation {
-			old = append(old, file{name: reservationName(g)})
+	for _, f := range c.reservations {
+		if f.generation < generation {
+			old = append(old, f)
 		}
 	}
 	return old

@@ -134,7 +134,10 @@ var errRace = errors.New("another cluster of the same name has written to the ba
 // succeeds; with conditional writes, only one gets that far. The claim must be listed and read back: a store
 // that shows nothing may only seem to be empty.
 func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.Group, l forming.Lineage, c claim) (forming.Lineage, error) {
-	generation, err := a.reserve(ctx, before.catalog, g, max(l.Generation, before.generation()+1))
+	generation, err := a.reserve(ctx, before.catalog, g, max(l.Generation, before.generation()+1, before.lastMarked()+1))
+	if err == nil && g.Epoch != 0 {
+		err = a.mark(ctx, g, generation)
+	}
 	if err != nil {
 		return l, err
 	}

@@ -12,5 +12,14 @@ func TestMain(m *testing.M) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
 	signal.Stop(signals)
-	os.Exit(m.Run())
+	// Nodes that give way save their state there.
+	temp, err := os.MkdirTemp("", "fleettest")
+	if err == nil {
+		err = os.Setenv("TMPDIR", temp)
+	}
+	if err != nil {
+		panic(err)
+	}
+	defer func() { _ = os.RemoveAll(temp) }()
+	m.Run()
 }
