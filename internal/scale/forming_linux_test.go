@@ -104,11 +104,23 @@ func (f *disklessFleet) await(what string, done func() bool) {
 	}
 }
 
-// awaitBackups waits for n further backups. The second one has begun after the call.
-func (f *disklessFleet) awaitBackups(n int) {
-	saved := func() int { return strings.Count(f.log(0)+f.log(1)+f.log(2), "a backup was saved") }
-	want := saved() + n
-	f.await("a backup", func() bool { return saved() >= want })
+// awaitBackups waits until one node has saved two further backups, of which the second has begun after the call.
+// Those of different nodes may overlap.
+func (f *disklessFleet) awaitBackups() {
+	saved := func(i int) int { return strings.Count(f.log(i), "a backup was saved") }
+	before := [voters]int{saved(0), saved(1), saved(2)}
+	f.await("a backup", func() bool { return max(saved(0)-before[0], saved(1)-before[1], saved(2)-before[2]) >= 2 })
+}
+
+// requireKeys checks a sample of the keys that putRandom has written, including the last.
+func (f *disklessFleet) requireKeys(keys, size int) {
+	f.withClient(func(ctx context.Context, client *node.Node) {
+		for i := keys - 1; i >= 0; i -= max(keys/100, 1) {
+			entry, err := client.KV("").Get(ctx, key(i))
+			require.NoError(f.b, err, "%s\n%s\n%s", f.log(0), f.log(1), f.log(2))
+			require.Len(f.b, entry.Value, size)
+		}
+	})
 }
 
 // report records the highest resident memory that any of the processes has had in its life.
@@ -163,37 +175,35 @@ func BenchmarkPeakMemory(b *testing.B) {
 			defer f.kill(0, 1, 2)
 			f.start(0, 1, 2)
 			f.withClient(func(ctx context.Context, client *node.Node) { require.NoError(b, putRandom(ctx, client, keys, size)) })
-			f.awaitBackups(2)
+			f.awaitBackups()
 			f.report("backup")
+			f.requireKeys(keys, size)
 
 			f.kill(0, 1, 2)
 			f.start(0, 1, 2)
-			f.awaitBackups(2) // the first is also decoded
+			f.awaitBackups() // the first is also decoded
 			f.report("restore")
+			f.requireKeys(keys, size)
 
 			f.kill(1, 2)
 			f.start(1, 2)
-			f.awaitBackups(2)
+			f.awaitBackups()
 			require.Contains(b, f.log(0), `from="the replica of this node"`)
 			f.report("survivor")
+			f.requireKeys(keys, size)
 
 			f.withClient(func(ctx context.Context, client *node.Node) {
 				require.NoError(b, f.children[1].Process.Signal(syscall.SIGSTOP))
 				require.NoError(b, putRandom(ctx, client, keys/20, size))
 			})
-			f.awaitBackups(2)
+			f.awaitBackups()
 			f.kill(0, 2)
 			require.NoError(b, f.children[1].Process.Signal(syscall.SIGCONT))
 			f.start(0, 2)
-			f.awaitBackups(2)
+			f.awaitBackups()
 			require.Regexp(b, `from=\S+\.backup`, f.log(0)+f.log(1)+f.log(2))
 			f.report("store")
-
-			f.withClient(func(ctx context.Context, client *node.Node) {
-				last, err := client.KV("").Get(ctx, key(keys-1))
-				require.NoError(b, err)
-				require.Len(b, last.Value, size)
-			})
+			f.requireKeys(keys, size)
 		})
 	}
 }
