@@ -22,7 +22,7 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-const largeKeys = 10
+const largeKeys = 20
 
 // overwrite gives each of the large keys a value that fills a piece of a snapshot.
 func overwrite(t *testing.T, ctx context.Context, n *enginetest.Node, letter string) {

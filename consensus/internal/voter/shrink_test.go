@@ -103,7 +103,8 @@ func TestStorageShrinksWithTheState(t *testing.T) {
 		c.requireNoSnapshot(func() { time.Sleep(idle) })
 	}
 	runShrinking(t, "deleted keys", deleted)
-	runShrinking(t, "without a directory", deleted, func(_ int, cfg *config.Config) { cfg.Dir, cfg.FS = "", nil })
+	// Such a replica stores a copy of its state only below Retain.Snapshot.
+	runShrinking(t, "without a directory", deleted, func(_ int, cfg *config.Config) { cfg.Dir, cfg.FS, cfg.Retain.Snapshot = "", nil, 1<<20 })
 	runShrinking(t, "only in the log", deleted, func(_ int, cfg *config.Config) { cfg.Retain.Snapshot = 1 << 20 })
 	runShrinking(t, "expired keys", func(c *shrinking) {
 		c.fill(5 * time.Second)
