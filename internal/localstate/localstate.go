@@ -25,7 +25,7 @@ type Position struct {
 
 	Leads      bool
 	Leaderless bool
-	Unseeded   bool // the cluster serves nothing until Replica.Seed has succeeded
+	Unseeded   bool // the cluster serves nothing until Replica.SeedPieces has succeeded
 	Removed    bool // the node is leaving, and its replica no longer follows the log
 }
 
@@ -53,11 +53,11 @@ type Replica interface {
 	// that of its backup or, for a backupVersion of 0, the highest that its members support.
 	SeedVersion(ctx context.Context, backupVersion int) int
 
-	// Seed raises the cluster that this node leads to a version, and restores the pieces of a backup as its
+	// SeedPieces raises the cluster that this node leads to a version, and restores the pieces of a backup as its
 	// first state. It fails if the cluster has a state already.
-	Seed(ctx context.Context, version int, pieces iter.Seq[*command.Restore]) error
+	SeedPieces(ctx context.Context, version int, pieces iter.Seq[*command.Restore]) error
 
-	// Explain says why Seed has not succeeded yet, for the errors of calls that wait.
+	// Explain says why SeedPieces has not succeeded yet, for the errors of calls that wait.
 	Explain(reason string)
 
 	// Gate returns nil unless this node leads and is configured to have a gate.
@@ -96,12 +96,17 @@ type Replica interface {
 	// UseStore sets the store that is asked before this node continues a cluster that has lost its majority.
 	UseStore(Store)
 
+	// Seed and OnLoss are SeedPieces and UseStore for a state in one piece. The project does not use them, but
+	// programs can reach them through consensus.Engine.
+	Seed(ctx context.Context, backup []byte) error
+	OnLoss(Consult)
+
 	// ConfirmLoss declares, on behalf of a user, that the nodes that do not answer have stopped.
 	ConfirmLoss(ctx context.Context) error
 }
 
-// Remains is what is left of a cluster that has lost its majority.
-type Remains struct {
+// Continuation is what is left of a cluster that has lost its majority, and the group that is to continue it.
+type Continuation struct {
 	Group   forming.Group   // that is to continue it
 	Lineage forming.Lineage // of that group; Origin is 0 until a state is found
 
@@ -121,11 +126,11 @@ type Store interface {
 	// reports grows from call to call.
 	LastClaim(ctx context.Context) (forming.Claim, error)
 
-	// Continue takes the next generation for the group of the remains, and with fromStore replaces their
+	// Continue takes the next generation for the group of r, and with fromStore replaces its
 	// state by the newest backup. After an error the group must not start.
-	Continue(ctx context.Context, r Remains, fromStore bool) (Remains, error)
+	Continue(ctx context.Context, r Continuation, fromStore bool) (Continuation, error)
 
 	// Abandon removes the claim of a group that Continue has prepared and that does not start. It would
 	// otherwise stop the earlier group, if that recovers.
-	Abandon(context.Context, Remains) error
+	Abandon(context.Context, Continuation) error
 }

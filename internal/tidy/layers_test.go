@@ -55,7 +55,7 @@ func TestCodeThatOnlyTalksToTheClusterDoesNotDependOnTheStateMachine(t *testing.
 		}
 	}
 	// These keep a replica of the state, except for node and its archive, which read backups, localstate, which passes a state on, and two packages for tests.
-	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node", "node/internal/archive", "internal/localstate", "internal/aged", "internal/bugtest"}, importers)
+	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/internal/engine", "consensus/bft/internal/app", "node", "node/internal/archive", "internal/localstate", "internal/aged", "internal/bugtest"}, importers)
 
 	for _, dir := range []string{"consensus/internal/client", "consensus/internal/protocol", "internal/permit"} {
 		paths := dependencies(files, dir)

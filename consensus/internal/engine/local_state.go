@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 var errNoReplica = errors.New("this node is neither a voter nor a standby")
@@ -74,7 +75,16 @@ func (s localState) SeedVersion(ctx context.Context, backupVersion int) int {
 	return backupVersion
 }
 
-func (s localState) Seed(ctx context.Context, version int, pieces iter.Seq[*command.Restore]) error {
+func (s localState) OnLoss(c localstate.Consult) { s.UseStore(c) }
+
+func (s localState) Seed(ctx context.Context, backup []byte) error {
+	if len(backup) == 0 {
+		return errors.New("the backup is empty")
+	}
+	return s.SeedPieces(ctx, s.SeedVersion(ctx, int(backup[0])), machine.Pieces(backup))
+}
+
+func (s localState) SeedPieces(ctx context.Context, version int, pieces iter.Seq[*command.Restore]) error {
 	if v := s.e.replica(); v != nil {
 		return v.Seed(ctx, version, pieces)
 	}

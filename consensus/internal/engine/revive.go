@@ -193,7 +193,7 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) (err
 }
 
 // remains returns the newest state that this node or its backup store has, and the group that continues it.
-func (e *Engine) remains(ctx context.Context, d decision) (localstate.Remains, error) {
+func (e *Engine) remains(ctx context.Context, d decision) (localstate.Continuation, error) {
 	lost := e.standing()
 	epoch := lost.Group.Epoch
 	if d.claim.Group.Cluster == lost.Group.Cluster {
@@ -202,7 +202,7 @@ func (e *Engine) remains(ctx context.Context, d decision) (localstate.Remains, e
 	for _, r := range d.reports {
 		epoch = max(epoch, forming.EpochOf(r.Term))
 	}
-	own := localstate.Remains{
+	own := localstate.Continuation{
 		Group:   forming.Group{Cluster: lost.Group.Cluster, Epoch: forming.NextEpoch(epoch, bootstrap.RandomID())},
 		Lineage: forming.Lineage{Generation: d.Generation, Continues: lost.Group.Cluster},
 	}

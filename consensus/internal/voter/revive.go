@@ -39,7 +39,7 @@ type Revived struct {
 }
 
 // PrepareRevival builds that snapshot for this node. It changes nothing.
-func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from localstate.Remains, reports []forming.Report) (_ *Revived, err error) {
+func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from localstate.Continuation, reports []forming.Report) (_ *Revived, err error) {
 	defer machine.Contain("the restart of a cluster that has lost its majority", &err)
 	m := machine.New()
 	if from.State != nil {

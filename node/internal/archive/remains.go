@@ -23,7 +23,7 @@ func (s lossStore) LastClaim(ctx context.Context) (forming.Claim, error) {
 	return p.evidence, err
 }
 
-func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore bool) (localstate.Remains, error) {
+func (s lossStore) Continue(ctx context.Context, r localstate.Continuation, fromStore bool) (localstate.Continuation, error) {
 	a := s.a
 	p, err := a.lookAtPredecessor(ctx, forming.Group{})
 	if err == nil {
@@ -61,7 +61,7 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Remains, fromStore
 	return r, err
 }
 
-func (s lossStore) Abandon(ctx context.Context, r localstate.Remains) error {
+func (s lossStore) Abandon(ctx context.Context, r localstate.Continuation) error {
 	if !r.Lineage.Claimed {
 		return nil
 	}

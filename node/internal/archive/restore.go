@@ -108,7 +108,7 @@ func (a *Archiver) restore(ctx context.Context, m *machine.Machine, to machine.D
 	if err != nil {
 		return err
 	}
-	return a.cfg.Replica.Seed(ctx, to.Version, pieces)
+	return a.cfg.Replica.SeedPieces(ctx, to.Version, pieces)
 }
 
 // loadNewest returns the state to restore, and its file. That is zero if the store has never had a backup.
