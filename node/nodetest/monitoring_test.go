@@ -229,6 +229,10 @@ var alertFaults = []struct {
 		s.loads[3].Set(300 * time.Millisecond)
 		s.run(3*time.Minute, nil)
 	}},
+	{alert: "SecondCluster", fault: func(s *scraped) {
+		s.run(scrapeInterval, nil)
+		s.overwrite("clatter_other_cluster_nodes", "3")
+	}},
 	{alert: "AddressLost", fault: func(s *scraped) {
 		s.run(scrapeInterval, nil)
 		s.overwrite("clatter_address_lost", "1")
