@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// Stranded is how long a node has had no leader before it gives up its group for one that serves.
+	// Stranded is how long a node has had no leader before it gives up its group for another.
 	Stranded = 10 * time.Second
 
 	// NewcomerAge is the age up to which a serving group gives way to an older state that has no quorum.
@@ -55,7 +55,7 @@ type Verdict uint8
 const (
 	// Stay changes nothing on this side.
 	Stay Verdict = iota
-	// Rejoin drops the node's replica. Its cluster has re-formed, and the node joins that group.
+	// Rejoin drops the node's replica. Its cluster has re-formed from the same state, and the node joins that group.
 	Rejoin
 	// StopNode ends this node. It has lost touch with its group, and cannot speak for it.
 	StopNode
@@ -77,6 +77,8 @@ func Meet(own, other Standing, asked bool) Verdict {
 		return StopNode
 	case own.Group == other.Group || own.Superseded || other.Superseded:
 		return Stay
+	case own.stranded() && other.stranded() && own.Group.Cluster != other.Group.Cluster:
+		return verdictIf(own.MayVote && makesRoom(own, other), StopNode)
 	case own.Unseeded && other.Unseeded:
 		return verdictIf(other.Leaderless == 0 && compareGroups(own.Group, other.Group) > 0, own.withoutState(other))
 	case !other.Serves():
@@ -90,10 +92,22 @@ func Meet(own, other Standing, asked bool) Verdict {
 		return verdictIf(outranks(other, own, asked), StopGroup)
 	case !own.stranded() || shelters(own, other, NewcomerAge+time.Minute) || own.HasState && claimsAfter(own, other):
 		return Stay
-	case own.Group.Cluster == other.Group.Cluster && own.Group.Epoch < other.Group.Epoch:
+	case own.HasState && !other.Lineage.Known():
+		return Stay // the other may be an empty newcomer, and soon knows
+	case own.Group.Cluster == other.Group.Cluster && own.Group.Epoch < other.Group.Epoch && related(own, other):
 		return Rejoin
 	}
 	return StopNode
+}
+
+// makesRoom reports whether own gives way to other, when neither of their two clusters has a leader. Each
+// may be unable to re-form because a node of the other has one of its addresses. Between two established
+// states, only an operator can choose.
+func makesRoom(own, other Standing) bool {
+	if own.HasState {
+		return shelters(other, own, NewcomerAge) && clearlyOlder(other, own)
+	}
+	return other.HasState || compareGroups(own.Group, other.Group) > 0
 }
 
 // withoutState returns how an unseeded replica gives way. Only a leader knows that its group has no state,

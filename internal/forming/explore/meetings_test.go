@@ -207,11 +207,45 @@ func TestTheTableSaysWhichGroupStays(t *testing.T) {
 			check(juniorLoses, "a state without a quorum displaces a cluster that started empty less than 10 minutes ago")
 		case a == stranded && is(b, serving...):
 			check(!juniorLoses && (seniorLoses || !p.related && p.junior.Age < 11*time.Minute), "a node without a leader gives way to a group that serves")
+		case a.Leaderless >= forming.Stranded && b.Leaderless >= forming.Stranded && p.senior.Cluster != p.junior.Cluster:
+			checkStrandedPair(check, p, a, b, seniorLoses, juniorLoses)
 		case !is(a, serving...) && !is(b, serving...) && !a.Unseeded:
-			check(!seniorLoses && !juniorLoses, "only a group that serves displaces one that does not")
+			check(!seniorLoses && !juniorLoses, "a group that does not serve displaces only stranded nodes of another cluster")
 		}
 		check(!seniorLoses || !is(a, serving...) || is(b, serving...), "a group that serves gives way only to one that ranks higher")
 	})
+}
+
+func checkStrandedPair(check func(bool, string), p pair, a, b role, seniorLoses, juniorLoses bool) {
+	const promise = "of two clusters without a leader, nodes without a state give way, and so does a newcomer"
+	switch {
+	case !a.HasState || !b.HasState:
+		check(seniorLoses != juniorLoses && (!seniorLoses || !a.HasState) && (!juniorLoses || !b.HasState), promise)
+	case p.related || p.junior.Age >= forming.NewcomerAge:
+		check(!seniorLoses && !juniorLoses, promise)
+	default:
+		check(!seniorLoses && (juniorLoses || p.lead() < time.Hour), promise)
+	}
+}
+
+// A replica learns its lineage a moment after it has got the state.
+func TestAReplicaKeepsItsStateUntilItKnowsTheOtherGroupsHistory(t *testing.T) {
+	eachMeeting(func(p pair, a, b role) {
+		for _, sides := range [][2]party{{p.senior, p.junior}, {p.junior, p.senior}} {
+			own, other := sides[0].as(a, 0), sides[1].as(b, 0)
+			other.Lineage = forming.Lineage{}
+			exchanges(own, other, func(v, _ forming.Verdict) {
+				expect(t, !own.HasState || !stops(v), "an empty newcomer never displaces the history", p, a, b)
+			})
+		}
+	})
+}
+
+func TestAStateThatNoGroupContinuesIsNotDroppedUnsaved(t *testing.T) {
+	old := party{forming.Group{Cluster: 1}, forming.Lineage{Origin: 1, Generation: 1, Age: time.Hour}}
+	reformedEmpty := party{forming.Group{Cluster: 1, Epoch: forming.NextEpoch(0, 5)}, forming.Lineage{Origin: 2, Generation: 2, Continues: 1, Age: 20 * time.Minute}}
+	v := forming.Meet(old.as(stranded, 0), reformedEmpty.as(leader, 0), true)
+	expect(t, v == forming.StopNode, "a replica that gives way saves its state", pair{old, reformedEmpty, false}, stranded, leader)
 }
 
 func TestAReplicaThatMayLagDoesNotSpeakForItsGroup(t *testing.T) {

@@ -158,6 +158,27 @@ func TestAnEmptyNewcomerGivesWayToTheHistoryAndSavesItsState(t *testing.T) {
 	}
 }
 
+// The only copy of the history cannot re-form while a newcomer, which has no quorum either, has one of its addresses.
+func TestANewcomerWithoutALeaderMakesRoomForTheHistory(t *testing.T) {
+	testsize.Large(t)
+	t.Setenv("TMPDIR", t.TempDir())
+	simulate(t, 1, setup{idle: true, size: 3, list: service, configure: func(cfg *node.Config) {
+		cfg.Discover, cfg.Join = nil, []string{address(0), address(1), address(2)}
+	}}, func(f *fleet) {
+		first := f.serving(f.start(f.newSpecs(3, false)...)...)
+		f.write(first[2], "history")
+		time.Sleep(time.Minute)
+		specs := append(specsOf(first[:2]...), f.newSpecs(1, false)...)
+		f.net.Partition(addrsOf(specs...), []string{first[2].addr})
+		f.stop(sigkill, first[:2]...)
+		newcomers := f.serving(f.start(specs...)...)
+		f.stop(sigkill, newcomers[1:]...)
+		time.Sleep(15 * time.Second)
+		f.requireSuperseded(newcomers[:1], f.net.Heal)
+		f.requireValue("history", append(f.start(specs[1]), first[2], newcomers[0])...)
+	})
+}
+
 func TestASilentMinorityOfSeedsDelaysTheBootstrapByALease(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, setup{idle: true, size: 3, list: service}, func(f *fleet) {
