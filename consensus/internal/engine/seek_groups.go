@@ -39,8 +39,9 @@ type groupSeeker struct {
 	learnedIn           uint64 // the term in which the leader has told the lineage
 	lookedAt, seedAskAt time.Time
 
-	mu       sync.Mutex                   // guards answered
-	answered map[netip.AddrPort]time.Time // when an address last answered; it is left alone for meetEvery
+	mu         sync.Mutex                   // guards the fields below
+	answered   map[netip.AddrPort]time.Time // the first answer of an address within meetEvery; others are called first
+	lastAnswer time.Time                    // of any address
 }
 
 // seekOtherGroups runs from when the node has a cluster until ctx ends.
@@ -134,8 +135,14 @@ func (s *groupSeeker) callSeeds(ctx context.Context, own forming.Standing, seeds
 	}
 	if own.Leaderless == 0 || own.Leaderless > meetEvery { // otherwise the seed may have crashed since it answered
 		s.mu.Lock()
-		seeds = slices.DeleteFunc(slices.Clone(seeds), func(seed netip.AddrPort) bool { return time.Since(s.answered[seed]) < meetEvery })
+		due := slices.DeleteFunc(slices.Clone(seeds), func(seed netip.AddrPort) bool { return time.Since(s.answered[seed]) < meetEvery })
+		recent := time.Since(s.lastAnswer) < callEvery*3/2
 		s.mu.Unlock()
+		if len(due) > 0 || recent {
+			seeds = due
+		} else {
+			count = 1 // all may restart at once, and one call within Config.CallWindow stops their bootstrap
+		}
 	}
 	s.meetSome(ctx, seeds, count)
 }
@@ -154,10 +161,9 @@ func (s *groupSeeker) warnSeeds(ctx context.Context, own forming.Standing, seeds
 
 // seedVotes reports whether a seed that stays is a voter that answers this leader.
 func (s *groupSeeker) seedVotes(seeds []netip.AddrPort) bool {
-	inTouch := s.e.Status().Lag
-	return slices.ContainsFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool {
-		_, follows := inTouch[p.Name]
-		return follows && !p.Dead && !p.Leaving && p.Cluster != 0 && slices.Contains(seeds, p.Addr)
+	v := s.e.member()
+	return v != nil && slices.ContainsFunc(s.e.cfg.Roster.Peers(), func(p config.Peer) bool {
+		return v.AnswersPromptly(p.RaftID) && !p.Dead && !p.Leaving && p.Cluster != 0 && slices.Contains(seeds, p.Addr)
 	})
 }
 
@@ -189,7 +195,9 @@ func (s *groupSeeker) meet(ctx context.Context, addr netip.AddrPort) {
 			delete(s.answered, at)
 		}
 	}
-	s.answered[addr] = time.Now()
+	if s.lastAnswer = time.Now(); !repeated {
+		s.answered[addr] = s.lastAnswer
+	}
 	s.mu.Unlock()
 	if other.Group.Cluster == 0 && !repeated && s.e.member() != nil {
 		config.Rejoin(s.e.cfg.Roster, addr)

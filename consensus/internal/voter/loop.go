@@ -25,6 +25,7 @@ type loop struct {
 	elected uint64            // tick at which this replica was first seen to lead
 	active  map[uint64]uint64 // at the leader: tick at which each follower was last known active
 	since   map[uint64]uint64 // at the leader: tick at which each follower was first seen
+	pulse   map[uint64]uint64 // at the leader: tick at which each follower last answered a heartbeat
 	landing *landing          // a received snapshot that raft was just given; nil for none
 	// handover counts the ticks since leadership was given away because of
 	// the disk; 0 if it was not.
@@ -101,6 +102,9 @@ func (v *Voter) take() {
 		if !v.quiet.Load() && !v.withholds(m) {
 			v.loop.herald.hear(m)
 			v.loop.beats.hear(m, v.conf.Load())
+			if m.GetType() == raftpb.MsgHeartbeatResp && v.loop.pulse != nil {
+				v.loop.pulse[m.GetFrom()] = v.loop.ticks
+			}
 			v.step(m)
 		}
 	}

@@ -132,13 +132,13 @@ func (v *Voter) followers(view *view) {
 	l := &v.loop
 	s := l.rep.Status()
 	if s.RaftState != raft.StateLeader {
-		l.active = nil
+		l.active, l.pulse = nil, nil
 		v.aside.Settle(0)
 		return
 	}
 	v.aside.Settle(s.Applied)
 	if l.active == nil {
-		l.active, l.since, l.elected = map[uint64]uint64{}, map[uint64]uint64{}, l.ticks
+		l.active, l.since, l.pulse, l.elected = map[uint64]uint64{}, map[uint64]uint64{}, map[uint64]uint64{}, l.ticks
 	}
 	last := s.Progress[v.id].Match
 	view.lag, view.group = map[uint64]uint64{}, map[uint64]standing{}
@@ -160,7 +160,9 @@ func (v *Voter) followers(view *view) {
 		delay := time.Duration(ns)
 		live := id == v.id || ever && l.ticks-at <= uint64(v.pace.Election+v.ticksIn(v.allowance(delay)))
 		heard := live && at > l.since[id]+uint64(v.pace.Election)
-		view.group[id] = standing{match: p.Match, active: live, heard: heard, delay: delay, reportsDelay: reported}
+		pulse, answered := l.pulse[id]
+		prompt := answered && !p.IsLearner && l.ticks-pulse <= uint64(v.pace.Election/2)
+		view.group[id] = standing{match: p.Match, active: live, heard: heard, prompt: prompt, delay: delay, reportsDelay: reported}
 		if live && id != v.id && !p.IsLearner {
 			view.peerDelay = max(view.peerDelay, delay)
 			// It may have synced more than we have, because all disks write at the same time.

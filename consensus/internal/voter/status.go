@@ -35,6 +35,10 @@ func (v *Voter) LeaderStatus(linked bool) (term uint64, leader string, lags map[
 	return view.term, leader, lags
 }
 
+// AnswersPromptly reports, at the leader, whether a voter has answered within half an election timeout.
+// LeaderStatus takes up to two election timeouts to drop one that has crashed.
+func (v *Voter) AnswersPromptly(id uint64) bool { return v.view.Load().group[id].prompt }
+
 // QueuedWrites returns how many writes and task commands wait for room in the log, at the leader.
 func (v *Voter) QueuedWrites() int { return v.view.Load().queued }
 

@@ -163,6 +163,7 @@ type standing struct {
 	match  uint64
 	active bool // within an election timeout and the allowance for scheduling delay
 	heard  bool // and not only because raft takes a newcomer for active
+	prompt bool // it votes, and has answered a heartbeat within half an election timeout
 
 	delay        time.Duration // its scheduling delay, with reportsDelay
 	reportsDelay bool
