@@ -26,8 +26,22 @@ func contend(ctx, caller context.Context, s *session.Session, own bool, r Reques
 		return h, res, err
 	}
 	// The refusal has recalled the lock. Only its node knows whether it is in use.
-	r.Try, r.patience = false, recallWait+4*min(time.Since(began), time.Second)
-	h, _, err = acquire(ctx, caller, s, own, r)
+	patience := recallWait + 4*min(time.Since(began), time.Second)
+	if len(r.More) == 0 {
+		r.Try, r.patience = false, patience
+		h, _, err = acquire(ctx, caller, s, own, r)
+		return h, res, err
+	}
+	// In the queues of several locks the request would block the free ones, so it tries again instead.
+	deadline := time.Now().Add(patience)
+	for pause := recallWait / 32; h == nil && err == nil && res.Code == command.Locked && time.Now().Before(deadline); pause *= 2 {
+		select {
+		case <-time.After(min(pause, time.Until(deadline))):
+		case <-ctx.Done():
+			return nil, res, nil
+		}
+		h, res, err = acquire(ctx, caller, s, own, r)
+	}
 	return h, res, err
 }
 
