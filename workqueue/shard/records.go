@@ -35,6 +35,12 @@ type spec struct {
 	Count  int `json:"count"` // 0 for named shards
 }
 
+// definition is a stored Definition.
+type definition struct {
+	Definition
+	created kv.Rev
+}
+
 // member is a node that is in Run.
 type member struct {
 	Addr     string             `json:"addr,omitempty"`

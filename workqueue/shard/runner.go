@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
@@ -30,22 +31,23 @@ const (
 
 // runner locks one shard and runs its function, until the shard is assigned elsewhere or the term ends.
 type runner struct {
-	w      *worker
-	term   *term
-	name   string
-	page   int
-	mutex  *lock.Mutex
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	call   atomic.Pointer[call] // while the function runs
+	w       *worker
+	term    *term
+	name    string
+	created kv.Rev // see state.created
+	page    int
+	mutex   *lock.Mutex
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	call    atomic.Pointer[call] // while the function runs
 
 	// Only reconcile uses these.
 	assignee     string
 	stopYielding context.CancelFunc
 }
 
-func newRunner(w *worker, t *term, name string) *runner {
-	r := &runner{w: w, term: t, name: name, page: pageOf(name), mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {}}
+func newRunner(w *worker, t *term, s *state, name string) *runner {
+	r := &runner{w: w, term: t, name: name, created: s.created(name), page: pageOf(name), mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {}}
 	r.ctx, r.cancel = context.WithCancelCause(t.ctx)
 	return r
 }
@@ -76,7 +78,7 @@ func (r *runner) own() error {
 		leave()
 		if err == nil {
 			r.w.report(r.name, trouble{})
-			r.supervise(headroom.Without(ctx), &Shard{group: r.w.Group, name: r.name, term: r.term, hold: h})
+			r.supervise(headroom.Without(ctx), &Shard{group: r.w.Group, name: r.name, created: r.created, term: r.term, hold: h})
 		}
 		leave = r.w.releasing.enter(h.Context())
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
@@ -15,10 +16,11 @@ import (
 
 // Shard is a shard that this node owns.
 type Shard struct {
-	group *Group
-	name  string
-	term  *term
-	hold  *lock.Hold
+	group   *Group
+	name    string
+	created kv.Rev // see state.created
+	term    *term
+	hold    *lock.Hold
 }
 
 // Name returns the shard's name. That of a numbered shard is its index in decimal.
@@ -55,7 +57,7 @@ func (s *Shard) Guard() consensus.Guard { return s.hold.Guard() }
 // Checkpoint stores up to [MaxCheckpoint] bytes for later owners. To store a last one after the
 // function's context has ended, pass a context from [context.WithoutCancel]; the call still ends with
 // the lease. Errors: [lock.ErrStaleToken] if the ownership has ended, [ErrNotFound] if a named shard
-// was removed, and those of [kv.KV.Put].
+// was removed, even if it has been added again, and those of [kv.KV.Put].
 func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
 	ctx, cancel := context.WithCancelCause(headroom.ForWork(ctx))
 	defer cancel(nil)
@@ -67,7 +69,10 @@ func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
 		case s.Guard().Token == 0:
 			return lock.ErrStaleToken
 		case s.term.count == 0: // nothing would delete the checkpoint of a removed shard
-			if _, err := tx.Get(shardDir + s.name); errors.Is(err, kv.ErrNotFound) {
+			switch e, err := tx.Get(shardDir + s.name); {
+			case err == nil && restoredBetween(s.created, e.Created):
+				return lock.ErrStaleToken
+			case errors.Is(err, kv.ErrNotFound), err == nil && e.Created != s.created:
 				return noShard(s.name)
 			}
 		}
@@ -75,6 +80,11 @@ func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
 		return nil
 	})
 	return s.group.wrap(fmt.Sprintf("store the checkpoint of %s in", display.Quote(s.name)), err)
+}
+
+// restoredBetween reports whether a backup was restored between two revisions.
+func restoredBetween(a, b kv.Rev) bool {
+	return command.IncarnationOf(command.Rev(a)) != command.IncarnationOf(command.Rev(b))
 }
 
 // LastCheckpoint returns what this owner or an earlier one stored last, or nil.

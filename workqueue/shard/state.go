@@ -22,7 +22,7 @@ type state struct {
 	count   int
 	numbers []string // the names of numbered shards
 
-	defined map[string]Definition
+	defined map[string]definition
 	members map[string]*member
 	pins    map[string]string
 	drained map[string]bool
@@ -50,6 +50,10 @@ func (s *state) with(changes []kv.Entry) *state {
 				next.pages[i], next.stamps[i] = decodePage(e), stamp
 			}
 		} else if name, ok := strings.CutPrefix(e.Key, shardDir); ok {
+			if d, ok := next.defined[name]; ok {
+				d.created = e.Created
+				next.defined[name] = d
+			}
 			next.stamps[pageOf(name)] = stamp
 		} else if e.Key == specKey {
 			next.specRev = e.Rev
@@ -128,6 +132,14 @@ func (s *state) has(shard string) bool {
 	}
 	_, ok := s.defined[shard]
 	return ok
+}
+
+// created tells a named shard from an earlier or later one of that name. It is 0 for a numbered shard.
+func (s *state) created(shard string) kv.Rev {
+	if s.count > 0 {
+		return 0
+	}
+	return s.defined[shard].created
 }
 
 // assignee returns the node that the plan gives a shard to. It may have gone since.

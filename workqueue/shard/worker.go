@@ -200,7 +200,7 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, r := range w.runners {
-		if r.term != t || t.specRev != s.specRev {
+		if r.term != t || t.specRev != s.specRev || r.created != s.created(name) {
 			r.assign("")
 		} else if w.reconciled[r.page] != s.stamps[r.page] {
 			r.assign(s.assignee(name))
@@ -213,7 +213,7 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 		w.reconciled[i] = stamp
 		for _, name := range s.pages[i].shardsOf(w.host.Name()) {
 			if w.runners[name] == nil && s.has(name) {
-				r := newRunner(w, t, name)
+				r := newRunner(w, t, s, name)
 				w.runners[name] = r
 				w.tasks.Go(func() { r.run(); w.forget(name) })
 			}
