@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -123,8 +124,9 @@ func (g *Group) patience() time.Duration { return lag.Of(g.keeper).Stretch(owner
 // Owner returns the node that a shard is assigned to. It answers from a local view, also without a
 // quorum, so it is a hint for routing: during a move it names the next owner, which may not have
 // started yet. It waits up to 5 s for an assignment, or longer while nodes are short of CPU, and then
-// returns [ErrNoOwner].
-// Other errors: [ErrNotFound], [*MismatchError], and [consensus.ErrNoQuorum] if the view never loaded.
+// returns [ErrNoOwner]. For a shard that the view lacks it asks the cluster, so [ErrNotFound] is certain.
+// Other errors: [*MismatchError], and [consensus.ErrNoQuorum] if that question gets no answer or the
+// view never loaded.
 func (g *Group) Owner(ctx context.Context, shard string) (Owner, error) {
 	return g.find(ctx, func(*state) string { return shard })
 }
@@ -136,16 +138,23 @@ func (g *Group) OwnerOf(ctx context.Context, key string) (Owner, error) {
 
 func (g *Group) find(ctx context.Context, shard func(*state) string) (Owner, error) {
 	s := g.view()
-	if o, err := g.ownerIn(s, shard(s)); o.Node != "" || err != nil {
-		return o, g.wrap("look up an owner in", err)
+	if o, _ := g.ownerIn(s, shard(s)); o.Node != "" || s.err != nil {
+		return o, g.wrap("look up an owner in", s.err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.patience())
 	defer cancel()
-	for await(ctx, s.replaced) {
-		s = g.view()
-		if o, err := g.ownerIn(s, shard(s)); o.Node != "" || err != nil {
+	for {
+		o, err := g.ownerIn(s, shard(s))
+		if err != nil && s.err == nil {
+			err = g.confirmAbsent(ctx, s, shard(s))
+		}
+		if o.Node != "" || err != nil {
 			return o, g.wrap("look up an owner in", err)
 		}
+		if !await(ctx, s.replaced) {
+			break
+		}
+		s = g.view()
 	}
 	if s.rev == 0 {
 		return Owner{}, g.wrap("look up an owner in", g.keeper.Unserved(ctx))
@@ -166,6 +175,23 @@ func (g *Group) ownerIn(s *state, shard string) (Owner, error) {
 		return Owner{}, noShard(shard)
 	}
 	return Owner{}, nil
+}
+
+// confirmAbsent asks the cluster about a shard that s lacks. It returns [ErrNotFound] if there is no such
+// shard, and nil if s is out of date.
+func (g *Group) confirmAbsent(ctx context.Context, s *state, shard string) error {
+	key := specKey
+	if s.count == 0 {
+		key = shardDir + shard
+	}
+	if (Definition{Name: shard}).check() != nil {
+		return noShard(shard)
+	}
+	e, err := g.store.Get(ctx, key)
+	if errors.Is(err, kv.ErrNotFound) || err == nil && e.Rev <= s.rev {
+		return noShard(shard)
+	}
+	return err
 }
 
 // warn logs each message at most once in 10 s, because thousands of shards can fail together.

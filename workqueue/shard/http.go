@@ -27,7 +27,7 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 // the request to the owner's Config.Addr, where the same route must be served. key must not consume the body.
 //
 // A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner.
-// The status is 400 for an empty key, 404 for an unknown shard, 503 if no owner has handled the request,
+// The status is 400 for an empty key, 404 if the cluster has no such shard, 503 if no owner has handled the request,
 // and 502 if forwarding failed, in which case the owner may have handled it. A forwarded request
 // is cancelled 5 s after its node has left the group or lost its lease.
 func (g *Group) Handler(key func(*http.Request) string, next http.Handler) http.Handler {
@@ -89,7 +89,9 @@ type destination struct {
 func (h *router) route(r *http.Request, key string) (destination, error) {
 	g, mark := h.group, r.Header.Get(forwardedHeader)
 	routedAt, _ := strconv.ParseUint(mark, 10, 64)
-	for timeout := time.After(g.patience()); ; {
+	ctx, cancel := context.WithTimeoutCause(r.Context(), g.patience(), ErrNoOwner)
+	defer cancel()
+	for {
 		s := g.view()
 		shard := g.shardOf(s, key)
 		var started <-chan struct{}
@@ -101,8 +103,12 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 		}
 		switch owner, err := g.ownerIn(s, shard); {
 		case s.rev < kv.Rev(routedAt): // the sender knows more
+		case s.err != nil:
+			return destination{}, s.err
 		case err != nil:
-			return destination{}, err
+			if err := g.confirmAbsent(ctx, s, shard); err != nil {
+				return destination{}, err
+			}
 		case owner.Node == "" || owner.Local:
 		case mark != "":
 			return destination{}, ErrMoved
@@ -113,10 +119,8 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 		select {
 		case <-s.replaced:
 		case <-started:
-		case <-timeout:
-			return destination{}, ErrNoOwner
-		case <-r.Context().Done():
-			return destination{}, r.Context().Err()
+		case <-ctx.Done():
+			return destination{}, context.Cause(ctx)
 		}
 	}
 }
