@@ -50,8 +50,8 @@ type Config struct {
 
 	// TTL is the length of the lease on this node's shards. Default node.Config.SessionTTL.
 	TTL time.Duration
-	// Backoff is the pause before a function is restarted. It doubles with each failure in a row, up
-	// to 32 times its value. Default 1 s.
+	// Backoff is the pause before a function is restarted. It doubles with each failure in a row, on
+	// any node, up to 32 times its value. Default 1 s.
 	Backoff time.Duration
 	// StuckAfter is how long a function may take to return before it is reported. Default 10 s.
 	StuckAfter time.Duration

@@ -58,9 +58,10 @@ func (m *member) takesShards() bool { return m != nil && !m.Leaving && !m.Exclud
 
 // trouble is why a node does not run or release a shard as planned.
 type trouble struct {
-	State  State  `json:"state"`
-	Error  string `json:"error,omitempty"`
-	GaveUp bool   `json:"gave_up,omitempty"` // another node should try
+	State    State  `json:"state"`
+	Error    string `json:"error,omitempty"`
+	GaveUp   bool   `json:"gave_up,omitempty"`  // another node should try
+	Failures int    `json:"failures,omitempty"` // in a row, on any node; at most maxDoublings
 }
 
 // pageCount is the number of keys that the plan is spread over. One key would be too large and be

@@ -20,6 +20,7 @@ import (
 
 const (
 	attempts     = 3                // failures in a row after which another node should try
+	maxDoublings = 5                // of Config.Backoff
 	recoveredRun = 10 * time.Second // a function that runs this long is no longer reported as failing
 	healthyRun   = time.Minute      // its next failure counts as the first
 
@@ -41,6 +42,9 @@ type runner struct {
 	cancel  context.CancelCauseFunc
 	call    atomic.Pointer[call] // while the function runs
 
+	// streak counts the failures in a row, including those of earlier owners. Only supervise uses it.
+	streak int
+
 	// Only reconcile uses these.
 	assignee     string
 	stopYielding context.CancelFunc
@@ -48,6 +52,7 @@ type runner struct {
 
 func newRunner(w *worker, t *term, s *state, name string) *runner {
 	r := &runner{w: w, term: t, name: name, created: s.created(name), page: pageOf(name), mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {}}
+	r.streak = s.failures(name)
 	r.ctx, r.cancel = context.WithCancelCause(t.ctx)
 	return r
 }
@@ -104,15 +109,16 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 			return
 		}
 		if err == nil || time.Since(began) >= healthyRun {
-			failures = 0
+			failures, r.streak = 0, 0
 		}
-		pause := w.cfg.Backoff << min(failures, 5)
+		pause := w.cfg.Backoff << r.streak
 		var t trouble
 		if err != nil {
 			failures++
+			r.streak = min(r.streak+1, maxDoublings)
 			w.failures.Add(1)
 			w.warn("the function of a shard failed, and will be restarted", err, r.attr(), slog.Int("failures", failures))
-			t = trouble{State: Failing, Error: err.Error(), GaveUp: failures >= attempts}
+			t = trouble{State: Failing, Error: err.Error(), GaveUp: failures >= attempts, Failures: r.streak}
 		}
 		w.report(r.name, t)
 		sleep(ctx, pause-rand.N(pause/4))

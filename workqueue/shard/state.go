@@ -150,6 +150,14 @@ func (s *state) assignee(shard string) string {
 	return ""
 }
 
+// failures returns how often a shard has failed in a row, as far as its recent owners report that.
+func (s *state) failures(shard string) (n int) {
+	for _, m := range s.members {
+		n = max(n, min(m.Troubles[shard].Failures, maxDoublings))
+	}
+	return n
+}
+
 // planner returns the node that writes the plan: the longest-serving one, if possible of those that stay.
 func (s *state) planner() (name string) {
 	var best *member
