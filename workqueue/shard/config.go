@@ -35,7 +35,8 @@ type Config struct {
 
 	// Weight is this node's share of the load, relative to the others. Default 1.
 	Weight int
-	// MaxPerNode is the most shards that this node runs. Default: no limit.
+	// MaxPerNode is the most shards that this node runs. A function that has outlived its lease
+	// counts only while other nodes have room. Default: no limit.
 	MaxPerNode int
 	// Labels are those that this node must have to get any shard. Besides node.Config.Labels, every
 	// node has "node" and "zone". [Definition] restricts single shards.

@@ -26,7 +26,8 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 	var stored []byte
 	for stopping := w.active.Done(); ctx.Err() == nil; {
 		s, troubled := w.view(), w.troubled.next()
-		m.Leaving, m.Troubles = w.active.Err() != nil, w.worstTroubles()
+		m.Leaving = w.active.Err() != nil
+		m.Troubles, m.Overdue = w.worstTroubles()
 		if record := encode(m); !bytes.Equal(record, stored) || s.members[w.host.Name()] == nil && s.err == nil {
 			rev, err := w.store.Put(ctx, memberDir+w.host.Name(), record, kv.Ephemeral(sess))
 			if err != nil {
@@ -65,26 +66,37 @@ func (w *worker) self() member {
 	return m
 }
 
-// report sets the trouble of a shard. The zero value clears it.
-func (w *worker) report(shard string, t trouble) {
+// report sets the runner's trouble. The zero value clears it.
+func (r *runner) report(t trouble) {
+	w := r.w
 	t.Error, _, _ = strings.Cut(t.Error, "\n")
 	t.Error = strings.ToValidUTF8(t.Error[:min(len(t.Error), maxErrorText)], "")
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.troubles[shard] == t {
+	if w.troubles[r] == t {
 		return
 	}
-	if w.troubles[shard] = t; t.State == "" {
-		delete(w.troubles, shard)
+	if w.troubles[r] = t; t == (trouble{}) {
+		delete(w.troubles, r)
 	}
 	w.troubled.notify()
 }
 
-// worstTroubles returns those that fit into the record. Shards that move away make room for the rest.
-func (w *worker) worstTroubles() map[string]trouble {
+// worstTroubles returns the troubles and overdue functions that fit into the record. Shards that move
+// away make room for the rest.
+func (w *worker) worstTroubles() (all map[string]trouble, overdue []string) {
+	all = map[string]trouble{}
 	w.mu.Lock()
-	all := maps.Clone(w.troubles)
+	for r, t := range w.troubles {
+		if t.overdue {
+			overdue = append(overdue, r.name)
+		}
+		if t.State != "" {
+			all[r.name] = t.merged(all[r.name])
+		}
+	}
 	w.mu.Unlock()
+	slices.Sort(overdue)
 	rank := func(shard string) int {
 		return slices.Index([]bool{all[shard].State == Stuck, all[shard].GaveUp, true}, true)
 	}
@@ -92,5 +104,16 @@ func (w *worker) worstTroubles() map[string]trouble {
 	for _, name := range names[min(len(names), maxTroubles):] {
 		delete(all, name)
 	}
-	return all
+	return all, overdue[:min(len(overdue), maxTroubles)]
+}
+
+// merged combines the troubles of a shard's runner and of its abandoned functions.
+func (t trouble) merged(other trouble) trouble {
+	if other.State == Stuck {
+		t.State = Stuck
+	}
+	return trouble{
+		State: t.State, Error: cmp.Or(t.Error, other.Error), GaveUp: t.GaveUp || other.GaveUp,
+		Failures: max(t.Failures, other.Failures), Locked: t.Locked || other.Locked,
+	}
 }

@@ -28,12 +28,17 @@ func (w *worker) census() map[State]int {
 	counts := map[State]int{Running: 0, Starting: 0, Failing: 0, Stuck: 0}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for name, r := range w.runners {
-		if t, ok := w.troubles[name]; ok {
+	for _, t := range w.troubles {
+		if t.State != "" {
 			counts[t.State]++
-		} else if r.call.Load() != nil {
+		}
+	}
+	for _, r := range w.runners {
+		switch {
+		case w.troubles[r].State != "":
+		case r.call.Load() != nil:
 			counts[Running]++
-		} else {
+		default:
 			counts[Starting]++
 		}
 	}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -151,11 +152,7 @@ func (p *planner) write(ctx context.Context, pages []kv.Entry) error {
 // problem returns the input of [placement.Placer.Place]. The shards are ordered by page, so that a batch of
 // moves changes few pages: every node has to receive and decode each of them.
 func (p *planner) problem(s *state) (nodes []placement.Node, shards []placement.Shard) {
-	for _, name := range slices.Sorted(maps.Keys(s.members)) {
-		if m := s.members[name]; m.takesShards() {
-			nodes = append(nodes, placement.Node{Name: name, Weight: m.Weight, Cap: m.Cap, Labels: m.Labels, Drained: s.drained[name]})
-		}
-	}
+	nodes, stuck := p.nodes(s)
 	for i := range p.byPage {
 		p.byPage[i] = p.byPage[i][:0]
 	}
@@ -170,10 +167,23 @@ func (p *planner) problem(s *state) (nodes []placement.Node, shards []placement.
 			name := names[rank]
 			d, slot := s.defined[name], s.pages[i].slot(name)
 			owner := s.members[slot.Owner()]
-			p.shards = append(p.shards, placement.Shard{Slot: slot, Name: name, Rank: rank, Weight: d.Weight, Labels: d.Labels, Pin: s.pins[name], Failed: owner != nil && owner.Troubles[name].GaveUp})
+			p.shards = append(p.shards, placement.Shard{Slot: slot, Name: name, Rank: rank, Weight: d.Weight, Labels: d.Labels, Pin: cmp.Or(stuck.stays[name], s.pins[name]), Avoid: stuck.avoids[name], Failed: owner != nil && owner.Troubles[name].GaveUp})
 		}
 	}
 	return nodes, p.shards
+}
+
+// nodes returns the nodes that take shards, and what their stuck functions mean for single shards.
+func (p *planner) nodes(s *state) (nodes []placement.Node, stuck obstacles) {
+	stuck = obstacles{stays: map[string]string{}, avoids: map[string][]string{}}
+	for _, name := range slices.Sorted(maps.Keys(s.members)) {
+		if m := s.members[name]; m.takesShards() {
+			n := placement.Node{Name: name, Weight: m.Weight, Cap: m.Cap, Labels: m.Labels, Drained: s.drained[name]}
+			stuck.add(s, &n)
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes, stuck
 }
 
 // changedPages returns the pages that differ from the stored ones, each with the revision that it replaces.

@@ -50,6 +50,7 @@ type member struct {
 	Excluded bool               `json:"excluded,omitempty"` // it lacks Config.Labels
 	Leaving  bool               `json:"leaving,omitempty"`
 	Troubles map[string]trouble `json:"troubles,omitempty"` // by shard
+	Overdue  []string           `json:"overdue,omitempty"`  // the shard of each function that has outlived its lock
 
 	joined kv.Rev
 }
@@ -62,6 +63,9 @@ type trouble struct {
 	Error    string `json:"error,omitempty"`
 	GaveUp   bool   `json:"gave_up,omitempty"`  // another node should try
 	Failures int    `json:"failures,omitempty"` // in a row, on any node; at most maxDoublings
+	Locked   bool   `json:"locked,omitempty"`   // it is Stuck, and still has its lock
+
+	overdue bool // see member.Overdue
 }
 
 // pageCount is the number of keys that the plan is spread over. One key would be too large and be

@@ -42,8 +42,9 @@ type runner struct {
 	cancel  context.CancelCauseFunc
 	call    atomic.Pointer[call] // while the function runs
 
-	// streak counts the failures in a row, including those of earlier owners. Only supervise uses it.
-	streak int
+	// Only the runner's own goroutine uses these.
+	streak int  // failures in a row, including those of earlier owners
+	placed bool // it has a place in worker.capacity
 
 	// Only reconcile uses these.
 	assignee     string
@@ -65,7 +66,7 @@ func (r *runner) run() {
 			continue
 		}
 		if errors.Is(err, consensus.ErrOverloaded) {
-			r.w.report(r.name, trouble{State: Failing, Error: err.Error()})
+			r.report(trouble{State: Failing, Error: err.Error()})
 		}
 		if errors.Is(err, ErrMoved) {
 			await(r.ctx, r.ctx.Done()) // the view is about to end the term
@@ -82,7 +83,7 @@ func (r *runner) own() error {
 		err := r.term.confirm(ctx, r.w.Group)
 		leave()
 		if err == nil {
-			r.w.report(r.name, trouble{})
+			r.report(trouble{})
 			r.supervise(headroom.Without(ctx), &Shard{group: r.w.Group, name: r.name, created: r.created, term: r.term, hold: h})
 		}
 		leave = r.w.releasing.enter(h.Context())
@@ -95,7 +96,8 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 	w := r.w
 	select {
 	case w.capacity <- struct{}{}:
-		defer func() { <-w.capacity }()
+		r.placed = true
+		defer r.freePlace()
 	case <-ctx.Done():
 	}
 	wanted := func() bool { return ctx.Err() == nil && s.hold.Valid() && w.active.Err() == nil }
@@ -120,8 +122,15 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 			w.warn("the function of a shard failed, and will be restarted", err, r.attr(), slog.Int("failures", failures))
 			t = trouble{State: Failing, Error: err.Error(), GaveUp: failures >= attempts, Failures: r.streak}
 		}
-		w.report(r.name, t)
+		r.report(t)
 		sleep(ctx, pause-rand.N(pause/4))
+	}
+}
+
+func (r *runner) freePlace() {
+	if r.placed {
+		r.placed = false
+		<-r.w.capacity
 	}
 }
 
@@ -148,17 +157,10 @@ func (r *runner) invoke(ctx context.Context, s *Shard) error {
 		err = r.w.fn(ctx, s)
 	}()
 	if sleep(ctx, recoveredRun) {
-		r.w.report(r.name, trouble{})
+		r.report(trouble{})
 		<-ctx.Done()
 	}
-	select {
-	case err := <-result:
-		return err
-	case <-time.After(r.w.cfg.StuckAfter):
-	}
-	r.w.warn("a shard is stuck: its function or a request has not returned after its context ended", context.Cause(ctx), r.attr())
-	r.w.report(r.name, trouble{State: Stuck})
-	return <-result
+	return r.awaitReturn(c, result)
 }
 
 func (r *runner) attr() slog.Attr { return slog.String("shard", display.Name(r.name)) }

@@ -31,7 +31,8 @@ type runKey struct {
 
 // Run makes this node a member of the group, and calls fn in a goroutine for each shard that it gets.
 // fn should work until its context ends, which happens before another node gets the shard. Unless the
-// lease is lost, the next owner starts only when fn has returned.
+// lease is lost, the next owner starts only when fn has returned. If fn outlives the lease, its shard goes
+// to another node or, if none can take it, starts again on this one after a few seconds.
 //
 // If fn returns early it is called again after Config.Backoff. After three errors or panics in a row,
 // each within a minute of its start, another node tries the shard.
@@ -53,7 +54,7 @@ func (g *Group) Run(ctx context.Context, fn func(context.Context, *Shard) error)
 	w := &worker{
 		Group: g, fn: fn, acquiring: newWindow(), releasing: newWindow(),
 		capacity: make(chan struct{}, cmp.Or(g.cfg.MaxPerNode, 2*MaxShards)),
-		runners:  map[string]*runner{}, troubles: map[string]trouble{},
+		runners:  map[string]*runner{}, troubles: map[*runner]trouble{},
 	}
 	w.active, w.stop = context.WithCancelCause(ctx)
 	g.worker.Store(w)
@@ -87,8 +88,9 @@ type worker struct {
 	started, exited, troubled broadcast
 
 	mu         sync.Mutex
-	runners    map[string]*runner // also those of earlier terms, until their functions return
-	troubles   map[string]trouble
+	runners    map[string]*runner // also those of earlier terms, until their functions return or are abandoned
+	unfinished int                // runners, including the abandoned ones
+	troubles   map[*runner]trouble
 	reconciled [pageCount]uint64 // the stamps of the pages that the runners agree with
 }
 
@@ -195,7 +197,7 @@ func (w *worker) beginTerm(sess *session.Session, s *state) *term {
 }
 
 // reconcile tells each runner where its shard belongs, starts the missing ones if start is true, and
-// returns their number. It skips the pages that have not changed.
+// returns how many have not finished. It skips the pages that have not changed.
 func (w *worker) reconcile(s *state, t *term, start bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -215,18 +217,27 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 			if w.runners[name] == nil && s.has(name) {
 				r := newRunner(w, t, s, name)
 				w.runners[name] = r
-				w.tasks.Go(func() { r.run(); w.forget(name) })
+				w.unfinished++
+				w.tasks.Go(func() { r.run(); w.forget(r) })
 			}
 		}
 	}
-	return len(w.runners)
+	return w.unfinished
 }
 
-func (w *worker) forget(shard string) {
-	w.report(shard, trouble{})
+func (w *worker) forget(r *runner) {
+	r.report(trouble{})
 	w.mu.Lock()
-	delete(w.runners, shard)
-	w.reconciled[pageOf(shard)] = 0
+	w.unlist(r)
+	w.unfinished--
 	w.mu.Unlock()
 	w.exited.notify()
+}
+
+// unlist lets reconcile start another runner for r's shard. w.mu is held.
+func (w *worker) unlist(r *runner) {
+	if w.runners[r.name] == r {
+		delete(w.runners, r.name)
+		w.reconciled[r.page] = 0
+	}
 }

@@ -16,6 +16,8 @@ type Node struct {
 	Cap     int // shards at most; 0 is no limit
 	Labels  map[string]string
 	Drained bool // it keeps only the shards that no other node can take
+	Used    int  // places under Cap that something other than the given shards takes
+	Overdue int  // further places that are given out only if shards would otherwise wait
 }
 
 // Matches reports whether have contains all labels of want.
@@ -54,6 +56,7 @@ type Shard struct {
 	Weight int               // 0 counts as 1
 	Labels map[string]string // that its node must have
 	Pin    string            // the node that runs it whenever it can
+	Avoid  []string          // nodes that get it only if shards would otherwise wait, or by Pin
 	Failed bool              // its owner has given up on it
 	Rank   int               // among equal shards, the lowest gets a node first
 }
@@ -68,12 +71,14 @@ type Placer struct {
 // most budget. A move is optional if the current owner could go on running the shard. Repeated
 // calls reach a placement that does not change. The slots are valid until the next call.
 func (pl *Placer) Place(nodes []Node, shards []Shard, budget int) (slots []Slot, moves int) {
-	if len(pl.items) != len(shards) {
-		pl.items, pl.slots = make([]item, len(shards)), make([]Slot, len(shards))
+	pl.items, pl.slots = slices.Grow(pl.items[:0], len(shards))[:len(shards)], slices.Grow(pl.slots[:0], len(shards))[:len(shards)]
+	p, waiting := pl.fill(nodes, shards, true)
+	if waiting > 0 && p.restricted {
+		var fewest int
+		if p, fewest = pl.fill(nodes, shards, false); fewest >= waiting {
+			p, _ = pl.fill(nodes, shards, true)
+		}
 	}
-	p := newProblem(nodes, shards, pl.items)
-	p.keep()
-	p.assign()
 	p.balance(budget)
 	p.detour()
 	slots = pl.slots
@@ -91,6 +96,19 @@ func (pl *Placer) Place(nodes []Node, shards []Shard, budget int) (slots []Slot,
 	return slots, moves
 }
 
+// fill gives each shard a node if it can, and returns how many wait. Only a strict placement respects
+// Node.Overdue and Shard.Avoid.
+func (pl *Placer) fill(nodes []Node, shards []Shard, strict bool) (p *problem, waiting int) {
+	p = newProblem(nodes, shards, pl.items, strict)
+	p.keep()
+	p.assign()
+	waiting = len(shards)
+	for _, b := range p.bins {
+		waiting -= len(b.items)
+	}
+	return p, waiting
+}
+
 // bin is a node with the shards that it is going to have.
 type bin struct {
 	Node
@@ -100,7 +118,7 @@ type bin struct {
 	guests int // shards on a detour to this node
 }
 
-func (b *bin) hasRoom() bool { return b.Cap == 0 || len(b.items)+b.guests < b.Cap }
+func (b *bin) hasRoom() bool { return b.Cap == 0 || len(b.items)+b.guests+b.Used < b.Cap }
 
 // cost is the growth of load²/weight for each unit of weight that is added; a negative one gives the
 // saving of a removal. Placement minimizes the sum, which makes loads proportional to weights.
@@ -115,7 +133,7 @@ type item struct {
 	pinned        bool
 }
 
-// class is shared by the shards that need the same labels.
+// class is shared by the shards that need the same labels and avoid the same nodes.
 type class struct {
 	matches []bool // by bin.index
 	choices int
@@ -139,26 +157,31 @@ func (it *item) moveTo(b *bin) {
 }
 
 type problem struct {
-	bins   []*bin
-	byName map[string]*bin
-	items  []item
+	bins       []*bin
+	byName     map[string]*bin
+	items      []item
+	restricted bool // by Node.Overdue or Shard.Avoid
 }
 
-func newProblem(nodes []Node, shards []Shard, items []item) *problem {
+func newProblem(nodes []Node, shards []Shard, items []item, strict bool) *problem {
 	p := &problem{byName: map[string]*bin{}, items: items}
 	for i, n := range nodes {
 		n.Weight = max(n.Weight, 1)
+		if strict && n.Overdue > 0 {
+			n.Used, p.restricted = n.Used+n.Overdue, true
+		}
 		p.bins = append(p.bins, &bin{Node: n, index: i, items: make([]*item, 0, len(shards)/len(nodes)*9/8)})
 		p.byName[n.Name] = p.bins[i]
 	}
 	classes := map[string]*class{}
 	for i, s := range shards {
-		key := ""
-		if len(s.Labels) > 0 {
-			key = fmt.Sprintf("%q", s.Labels)
+		if !strict || slices.Contains(s.Avoid, s.Pin) {
+			s.Avoid = nil
 		}
+		p.restricted = p.restricted || len(s.Avoid) > 0
+		key := s.classKey()
 		if classes[key] == nil {
-			classes[key] = p.classOf(s.Labels)
+			classes[key] = p.classOf(s.Labels, s.Avoid)
 		}
 		c := classes[key]
 		if s.Detour != "" && !c.allowed(p.byName[s.Node]) {
@@ -170,10 +193,17 @@ func newProblem(nodes []Node, shards []Shard, items []item) *problem {
 	return p
 }
 
-func (p *problem) classOf(labels map[string]string) *class {
+func (s *Shard) classKey() string {
+	if len(s.Labels)+len(s.Avoid) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%q%q", s.Labels, s.Avoid)
+}
+
+func (p *problem) classOf(labels map[string]string, avoid []string) *class {
 	c := &class{matches: make([]bool, len(p.bins))}
 	for i, b := range p.bins {
-		if c.matches[i] = Matches(b.Labels, labels); c.matches[i] {
+		if c.matches[i] = Matches(b.Labels, labels) && !slices.Contains(avoid, b.Name); c.matches[i] {
 			c.choices++
 		}
 	}
