@@ -39,7 +39,8 @@ func TestTheShardsOfALostPlannerRunAgainWithinALeaseAndTwoSeconds(t *testing.T) 
 func TestAMoveToADeadNodeInterruptsNothing(t *testing.T) {
 	testsize.Medium(t)
 	inFleet(t, 3, shard.Config{Count: 1}, func(f *fleet) {
-		f.start(0, 1, 2)
+		f.start(0)
+		f.start(1, 2)
 		f.Crash(2)
 		require.NoError(f, f.groups[0].Move(f.Context(), "0", "n2"))
 		pass(3 * time.Second)

@@ -20,6 +20,10 @@ const (
 
 	batchesPerSecond = 10
 	maxBatch         = 1000 // optional moves
+
+	// manyGroups is the number of groups on the planner's node from which small ones are spread over nodes
+	// that join. With fewer, the moves would cost more than the imbalance.
+	manyGroups = 4
 )
 
 // planner writes the plan while this node is the longest-serving member. Each write is conditional on
@@ -97,6 +101,7 @@ func (p *planner) step(ctx context.Context, s *state, now time.Time) error {
 	}
 	nodes, shards := p.problem(s)
 	p.expire(s, shards, now)
+	p.placer.Spread = p.runningGroups() >= manyGroups
 	slots, moves := p.placer.Place(nodes, shards, budget)
 	if moves > 0 {
 		p.nextBatch = now.Add(time.Duration(float64(moves) / p.cfg.MoveRate * float64(time.Second)))
@@ -174,9 +179,11 @@ func (p *planner) problem(s *state) (nodes []placement.Node, shards []placement.
 }
 
 // nodes returns the nodes that take shards, and what their stuck functions mean for single shards.
+// Each group has an order of its own, so that small groups do not all prefer the same nodes.
 func (p *planner) nodes(s *state) (nodes []placement.Node, stuck obstacles) {
 	stuck = obstacles{stays: map[string]string{}, avoids: map[string][]string{}}
-	for _, name := range slices.Sorted(maps.Keys(s.members)) {
+	rank := func(node string) uint64 { return placement.Hash(p.name + "/" + node) }
+	for _, name := range slices.SortedFunc(maps.Keys(s.members), func(a, b string) int { return cmp.Compare(rank(a), rank(b)) }) {
 		if m := s.members[name]; m.takesShards() {
 			n := placement.Node{Name: name, Weight: m.Weight, Cap: m.Cap, Labels: m.Labels, Drained: s.drained[name]}
 			stuck.add(s, &n)

@@ -86,7 +86,7 @@ func TestAFunctionThatDoesNotReturnIsReportedAndHoldsUpOnlyItsShard(t *testing.T
 		defer release()
 		var old atomic.Pointer[shard.Shard]
 		f.work = func(ctx context.Context, node string, s *shard.Shard) error {
-			if s.Index() == 0 && old.CompareAndSwap(nil, s) {
+			if node == "n0" && old.CompareAndSwap(nil, s) {
 				ctx = stuck
 			}
 			return idle(ctx, node, s)
@@ -121,7 +121,7 @@ func TestAFailingFunctionIsRestartedWithBackoffAndThenTriedElsewhere(t *testing.
 	inFleet(t, 2, shard.Config{Count: 4, Grace: 5 * time.Second}, func(f *fleet) {
 		var failures atomic.Int32
 		f.work = func(ctx context.Context, node string, s *shard.Shard) error {
-			if node != "n0" || s.Index() != 0 {
+			if node != "n0" || s.Index() != 1 {
 				return idle(ctx, node, s)
 			}
 			switch failures.Add(1) {
@@ -133,11 +133,11 @@ func TestAFailingFunctionIsRestartedWithBackoffAndThenTriedElsewhere(t *testing.
 			return errors.New("still no disk")
 		}
 		f.start(0, 1)
-		require.Equal(f, "panic: no disk", f.status().Shards[0].Error)
+		require.Equal(f, "panic: no disk", f.status().Shards[1].Error)
 		pass(time.Second)
 		require.EqualValues(f, 2, failures.Load())
 		pass(3 * time.Second)
-		require.Equal(f, map[string]int{"0": 4, "1": 1, "2": 1, "3": 1}, f.started())
+		require.Equal(f, map[string]int{"0": 1, "1": 4, "2": 1, "3": 1}, f.started())
 		f.requireCounts(1, 3)
 		pass(5 * time.Second)
 		f.requireCounts(2, 2)

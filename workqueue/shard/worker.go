@@ -29,6 +29,16 @@ type runKey struct {
 	group  string
 }
 
+// runningGroups returns the number of groups that this node runs.
+func (g *Group) runningGroups() (n int) {
+	for key := range running.Range {
+		if key.(runKey).keeper == g.keeper {
+			n++
+		}
+	}
+	return n
+}
+
 // Run makes this node a member of the group, and calls fn in a goroutine for each shard that it gets.
 // fn should work until its context ends, which happens before another node gets the shard. Unless the
 // lease is lost, the next owner starts only when fn has returned. If fn outlives the lease, its shard goes

@@ -83,3 +83,21 @@ func (it *item) reluctance(b *bin) int {
 	}
 	return 3
 }
+
+// spread gives the shards of a small group to the first nodes, whenever those have joined. Every move
+// goes to an earlier node and leaves the balance no worse, so repeated placements come to rest.
+func (p *problem) spread() {
+	for i, to := range p.bins {
+		for _, from := range slices.Backward(p.bins[i+1:]) {
+			if to.load > 0 {
+				break
+			}
+			if j := slices.IndexFunc(from.items, func(it *item) bool {
+				free := !it.pinned && !it.Chosen && !it.Failed && it.Detour == "" && it.Home == ""
+				return free && it.accepts(to) && to.cost(it.Weight) <= from.cost(-it.Weight)
+			}); j >= 0 {
+				from.items[j].moveTo(to)
+			}
+		}
+	}
+}

@@ -63,13 +63,17 @@ type Shard struct {
 
 // Placer keeps memory, but no decisions, between placements. The zero value is ready to use.
 type Placer struct {
+	// Spread lets a node without shards take one from a later node, although the balance is no better.
+	Spread bool
+
 	items []item
 	slots []Slot
 }
 
 // Place returns the next slot of each shard, and how many optional moves that takes, which is at
 // most budget. A move is optional if the current owner could go on running the shard. Repeated
-// calls reach a placement that does not change. The slots are valid until the next call.
+// calls reach a placement that does not change. Among equal nodes, earlier ones get
+// shards first. The slots are valid until the next call.
 func (pl *Placer) Place(nodes []Node, shards []Shard, budget int) (slots []Slot, moves int) {
 	pl.items, pl.slots = slices.Grow(pl.items[:0], len(shards))[:len(shards)], slices.Grow(pl.slots[:0], len(shards))[:len(shards)]
 	p, waiting := pl.fill(nodes, shards, true)
@@ -80,6 +84,9 @@ func (pl *Placer) Place(nodes []Node, shards []Shard, budget int) (slots []Slot,
 		}
 	}
 	p.balance(budget)
+	if pl.Spread {
+		p.spread()
+	}
 	p.detour()
 	slots = pl.slots
 	for i := range p.items {
