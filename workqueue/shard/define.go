@@ -108,12 +108,18 @@ func (g *Group) storeDefinitions(ctx context.Context, batch []Definition, replac
 // commit runs a transaction whose last change is in stateDir, and lets a loaded view catch up with it.
 func (g *Group) commit(ctx context.Context, fn func(*kv.Tx) error) error {
 	rev, err := g.store.Txn(ctx, fn)
-	if err == nil && g.state.Load().rev != 0 {
+	if err == nil {
+		g.awaitView(ctx, rev)
+	}
+	return err
+}
+
+func (g *Group) awaitView(ctx context.Context, rev kv.Rev) {
+	if g.state.Load().rev != 0 {
 		ctx, cancel := context.WithTimeout(ctx, g.patience())
 		defer cancel()
 		g.catchUp(ctx, rev)
 	}
-	return err
 }
 
 // Remove deletes named shards and their checkpoints. It does not wait for their functions to return.
@@ -141,13 +147,22 @@ func (g *Group) Remove(ctx context.Context, names ...string) error {
 // Resize changes the count. Running nodes follow it, and nodes that start later need the new
 // Config.Count, or none. Every function is restarted, and a shard that gains keys starts only when
 // their earlier owners have returned. Keys move only to added shards, or from removed ones.
-// Checkpoints stay with their index.
+// Checkpoints stay with their index. From cluster version 4 on, the new tokens exceed all earlier ones.
 func (g *Group) Resize(ctx context.Context, count int) error {
 	if count < 1 || count > MaxShards {
 		return g.wrap("resize", invalid("the count is %d, and must be from 1 to %d", count, MaxShards))
 	}
-	return g.audited(ctx, audit.ResizeShards, g.name, g.commit(headroom.ForOperator(ctx), func(tx *kv.Tx) error {
-		e, err := tx.Get(specKey)
+	return g.audited(ctx, audit.ResizeShards, g.name, g.resize(ctx, count))
+}
+
+func (g *Group) resize(ctx context.Context, count int) error {
+	mayShift, err := g.mayShift(ctx)
+	if err != nil {
+		return err
+	}
+	key, changed := g.segment+"/"+specKey, false
+	rev, err := g.withShift(ctx, func(tx *kv.Tx, shift tokenShift) error {
+		e, err := tx.Get(key)
 		if errors.Is(err, kv.ErrNotFound) {
 			return errNoGroup
 		} else if err != nil {
@@ -160,15 +175,24 @@ func (g *Group) Resize(ctx context.Context, count int) error {
 		if old == g.cfg.Count {
 			g.agreed.Store(true)
 		}
-		if old != count {
-			tx.Put(specKey, encode(spec{format, count}))
+		if changed = old != count; err != nil || !changed {
+			return err
 		}
-		return err
-	}))
+		if mayShift || shift.Widest > 0 {
+			shift.Widest = max(shift.Widest, old, count)
+			tx.Put(g.segment, encode(shift))
+		}
+		tx.Put(key, encode(spec{format, count}))
+		return nil
+	})
+	if err == nil && changed {
+		g.awaitView(ctx, rev)
+	}
+	return err
 }
 
 // Delete deletes the group with its checkpoints. It is idempotent, and returns [ErrInUse] while a
-// node runs the group.
+// node runs the group. Of a group that was resized, one small key stays, so that its tokens never fall.
 func (g *Group) Delete(ctx context.Context) error {
 	var keys []string
 	for e, err := range g.store.Scan(ctx, "") {

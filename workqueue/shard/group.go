@@ -32,6 +32,7 @@ type Host interface {
 type Group struct {
 	host    Host
 	name    string
+	segment string // the name, escaped for a URL path
 	prefix  string // of its keys and locks
 	cfg     Config
 	store   *kv.KV
@@ -57,7 +58,7 @@ type Group struct {
 // call that reaches the cluster. Its own errors are [consensus.ErrInvalid].
 func Open(h Host, name string, cfg Config) (*Group, error) {
 	escaped := url.PathEscape(name)
-	g := &Group{host: h, name: name, prefix: Prefix + escaped + "/", cfg: cfg.withDefaults(), warned: map[string]time.Time{}}
+	g := &Group{host: h, name: name, segment: escaped, prefix: Prefix + escaped + "/", cfg: cfg.withDefaults(), warned: map[string]time.Time{}}
 	if err := session.CheckName("shard group", name); err != nil {
 		return nil, err
 	}

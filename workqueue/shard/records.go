@@ -136,7 +136,7 @@ func encodePage(slots map[string]*placement.Slot) []byte {
 	return encode(rows)
 }
 
-func encode[T spec | member | Definition | []pageRow | string | bool](record T) []byte {
+func encode[T spec | tokenShift | member | Definition | []pageRow | string | bool](record T) []byte {
 	data, _ := json.Marshal(record) // it cannot fail for these types
 	return data
 }

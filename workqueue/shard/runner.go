@@ -82,9 +82,10 @@ func (r *runner) own() error {
 	return r.mutex.Do(headroom.ForWork(r.ctx), func(ctx context.Context, h *lock.Hold) error {
 		err := r.term.confirm(ctx, r.w.Group)
 		leave()
-		if err == nil {
+		s := &Shard{group: r.w.Group, name: r.name, created: r.created, term: r.term, hold: h}
+		if err == nil && (r.term.count == 0 || s.Token() > r.term.shift.Floor) { // see term.refresh
 			r.report(trouble{})
-			r.supervise(headroom.Without(ctx), &Shard{group: r.w.Group, name: r.name, created: r.created, term: r.term, hold: h})
+			r.supervise(headroom.Without(ctx), s)
 		}
 		leave = r.w.releasing.enter(h.Context())
 		return err

@@ -116,7 +116,8 @@ func (s *state) info(name string, holder command.Owner, reporter string) Info {
 		info.Assigned = node
 	}
 	if holder.Node != "" {
-		info.Owner, info.Token, info.Since = holder.Node, lock.Token(holder.Token), time.Unix(0, holder.Since)
+		_, offset, _ := parseLabel(holder.Label)
+		info.Owner, info.Token, info.Since = holder.Node, lock.Token(holder.Token)+offset, time.Unix(0, holder.Since)
 	}
 	switch {
 	case reporter != "":

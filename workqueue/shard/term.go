@@ -2,12 +2,14 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
@@ -30,13 +32,48 @@ type term struct {
 	specRev kv.Rev
 	count   int
 
+	shift tokenShift // set before any shard is admitted
+
 	cleared  atomic.Int64 // rule 2 admits the indexes below this
 	progress broadcast    // of cleared
 }
 
-const countLabel = "count="
+const countLabel, offsetLabel = "count=", " offset="
 
-func (t *term) label() string { return countLabel + strconv.Itoa(t.count) }
+// label describes the term's locks. The offset lets Status show the tokens that the owners have.
+func (t *term) label() string {
+	if t.shift.Offset == 0 {
+		return countLabel + strconv.Itoa(t.count)
+	}
+	return countLabel + strconv.Itoa(t.count) + offsetLabel + strconv.FormatUint(uint64(t.shift.Offset), 10)
+}
+
+// parseLabel reverses [term.label]. ours is false for the label of any other holder.
+func parseLabel(label string) (count int, offset lock.Token, ours bool) {
+	label, ours = strings.CutPrefix(label, countLabel)
+	label, rest, _ := strings.Cut(label, offsetLabel)
+	n, _ := strconv.ParseUint(rest, 10, 64)
+	return indexOf(label), lock.Token(n), ours
+}
+
+// prepare loads the term's tokenShift, and then applies rule 2. It returns an error that retrying cannot end.
+func (t *term) prepare(g *Group) (err error) {
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+		switch t.shift, err = t.loadShift(g); {
+		case err == nil:
+			t.clear(g)
+			return nil
+		case t.ctx.Err() != nil || errors.Is(err, ErrMoved) || errors.Is(err, errTokenUnknown):
+		case isFinal(err):
+			return err
+		default:
+			g.warn("cannot determine the tokens of a shard group", err)
+		}
+		if !sleep(t.ctx, pause) {
+			return nil
+		}
+	}
+}
 
 // clear applies rule 2 until it admits all shards.
 func (t *term) clear(g *Group) {
@@ -45,8 +82,8 @@ func (t *term) clear(g *Group) {
 		if err == nil {
 			limit := MaxShards
 			for name, h := range holders {
-				if label, ours := strings.CutPrefix(h.Label, countLabel); ours && h.Label != t.label() {
-					limit = min(limit, placement.Disjoint(t.count, indexOf(name), indexOf(label)))
+				if count, _, ours := parseLabel(h.Label); ours && count != t.count {
+					limit = min(limit, placement.Disjoint(t.count, indexOf(name), count))
 				}
 			}
 			t.cleared.Store(int64(limit))

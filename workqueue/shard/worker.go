@@ -202,7 +202,11 @@ func (w *worker) retire(t *term) {
 func (w *worker) beginTerm(sess *session.Session, s *state) *term {
 	t := &term{session: sess, specRev: s.specRev, count: s.count}
 	t.ctx, t.end = context.WithCancelCause(context.WithoutCancel(w.active))
-	w.tasks.Go(func() { t.clear(w.Group) })
+	w.tasks.Go(func() {
+		if err := t.prepare(w.Group); err != nil {
+			w.stop(err)
+		}
+	})
 	return t
 }
 
