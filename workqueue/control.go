@@ -126,8 +126,12 @@ func (q *Queue[T]) info(t *command.TaskInfo, f *Filter) TaskInfo {
 //     Redrive the predecessors first; within one queue, one call does both.
 //   - its [Deadline] has passed, unless f names it by ID or by the state "expired". It then runs
 //     without a deadline.
+//   - a later submit with [Debounce] has superseded its payload.
+//   - it is a member of a group, and would wait for a task that waits for that group. Redrive it when
+//     the group has ended.
 //
-// Before cluster version 3, Redrive ignores failed predecessors, deadlines and start times.
+// The last two rules need cluster version 4. Before version 3, Redrive also ignores failed predecessors,
+// deadlines and start times.
 func (q *Queue[T]) Redrive(ctx context.Context, f Filter) (int, error) {
 	return q.sweep(ctx, "redrive", f, command.Sweep{})
 }
@@ -140,7 +144,9 @@ func (q *Queue[T]) Purge(ctx context.Context, f Filter) (int, error) {
 
 // CancelAll is [Queue.Cancel] for the unfinished tasks that f selects, including running ones, and
 // returns how many. An empty Filter selects all of them. It works in parts, so after an error some
-// may be cancelled. It needs a durable queue and cluster version 3.
+// may be cancelled. It needs a durable queue and cluster version 3. From version 4 on, a selected task
+// that would start between two parts, or die with its predecessor, is cancelled instead. That goes on
+// for 30 s after a call that has failed.
 func (q *Queue[T]) CancelAll(ctx context.Context, f Filter, reason string) (int, error) {
 	return q.sweep(ctx, "cancel", f, command.Sweep{Action: command.SweepCancel, Reason: check.Truncate(reason, check.MaxText)})
 }

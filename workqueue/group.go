@@ -45,6 +45,9 @@ func (q *Queue[T]) asGroup(id TaskID, err error) (Group, error) {
 // group ends, even after it is closed, so a member's handler can add more. After that the error is
 // [ErrGroupEnded], or [ErrNotFound] once the group is forgotten. A submit that gets [ErrDuplicate] adds
 // no member. The node needs permission to submit to the group's queue.
+//
+// From cluster version 4 on, a member is refused with [consensus.ErrInvalid] if its [OrderKey] or [After]
+// would make it wait for a task that waits for the group, because neither could ever run.
 func InGroup(g Group) TaskOption { return func(s *spec) { s.demand().Group = &g } }
 
 // CloseGroup lets the final task of a group run as soon as all members have ended, or at once if none

@@ -53,7 +53,8 @@ func (q *Queue[T]) update(ctx context.Context, what string, id TaskID, c *comman
 // If the key's task has no worker, Submit returns its ID and replaces its payload as [Queue.Replace]
 // does, along with its start time, deadline, Priority, MaxAttempts and Timeout. If a worker has claimed
 // it, Submit makes a new task that runs after it, so the last payload always runs, and runs last. The
-// earlier task is then cancelled instead of retried if its attempt fails or snoozes.
+// earlier task is then cancelled instead of retried if its attempt fails or snoozes. From cluster version 4
+// on, [Queue.Redrive] skips the earlier tasks of the key that are dead.
 //
 // The key is the task's [Unique] key, and its [OrderKey] unless it has another. Debounce cannot be
 // combined with Unique, After or groups. Durable queues only; it needs cluster version 3.

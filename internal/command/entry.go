@@ -346,6 +346,18 @@ type Outcome struct {
 	// WallJump is by how many ns the wall clock jumped since the previous entry, if by more than
 	// WallTolerance and no outage explains it. It is for the log, and is not hashed.
 	WallJump int64
+
+	// Deaths are the tasks that died without a worker's word. They are for the log, and are not hashed.
+	Deaths []Death
+}
+
+// Death is a task that the state machine has declared dead.
+type Death struct {
+	Queue    string
+	ID       TaskID
+	Attempts uint64
+	Cause    string // one of a few fixed texts
+	Err      string
 }
 
 // Answer is the result of one command of an entry.

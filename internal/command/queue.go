@@ -249,6 +249,10 @@ type SweepAnswer struct {
 	// From version 3 on: other dead tasks that were not redriven.
 	Expired  uint64 // their deadline has passed
 	Orphaned uint64 // a predecessor has not succeeded
+
+	// From version 4 on, likewise.
+	Superseded uint64 // a later debounced submit has replaced their payload
+	Cyclic     uint64 // they would wait for their own group
 }
 
 func (m *SweepAnswer) Fields(k *codec.Coder) {
@@ -261,6 +265,10 @@ func (m *SweepAnswer) Fields(k *codec.Coder) {
 	if k.Has(version.Third) {
 		k.Uint64(&m.Expired)
 		k.Uint64(&m.Orphaned)
+	}
+	if k.Has(version.Fourth) {
+		k.Uint64(&m.Superseded)
+		k.Uint64(&m.Cyclic)
 	}
 }
 

@@ -309,6 +309,7 @@ type Assigned struct {
 	Lendable   bool   // any node may run it, see Lend: it asks for no labels, and its last worker was not lost
 	Confirm    bool   // the worker must not start it before its EndReceived is answered
 	Carry      string // see TaskSpec
+	Left       uint64 // ns from the assignment until the deadline; 0 if none applies. From version 4 on
 }
 
 func (m *Assigned) Fields(k *codec.Coder) {
@@ -328,6 +329,9 @@ func (m *Assigned) Fields(k *codec.Coder) {
 	if k.Has(version.Second) {
 		k.Bool(&m.Confirm)
 		k.Carry(&m.Carry)
+	}
+	if k.Has(version.Fourth) {
+		k.Uint64(&m.Left)
 	}
 }
 

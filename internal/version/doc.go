@@ -49,6 +49,12 @@
 //   - RevokeUnsafe does not end a lock delay that is already running.
 //   - Transactions on a contended key do not take turns, so the node nearest to the leader can starve
 //     the others.
+//   - Redrive may run a debounced payload that a later submit has superseded. That still applies to tasks
+//     that were superseded before version 4.
+//   - A member that waits for a successor of its own group is accepted, and both wait until one is cancelled.
+//   - A large CancelAll or Purge may start some of its tasks, or leave them dead.
+//   - Lowering a queue's rate may release a burst, and Filter.Key ignores the unique keys of dead tasks.
+//   - A durable task may wait for its batch beyond its deadline.
 //   - At version 3, a restore that a node of the third release sends may be refused if the backup has
 //     a schedule. Send it from a newer node.
 //

@@ -59,6 +59,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 	for i := range outs {
 		v.answer(&outs[i], &touched)
 		v.wall.observe(v.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, now)
+		v.logDeaths(&outs[i])
 	}
 	for _, s := range touched {
 		s.Flush()

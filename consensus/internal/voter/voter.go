@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/deathlog"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
@@ -108,6 +109,7 @@ type Voter struct {
 	waiting waiting
 	snap    snapshotter
 	wall    wallMonitor
+	deaths  deathlog.Log
 	memory  memoryMonitor
 
 	seats     atomic.Pointer[Members]

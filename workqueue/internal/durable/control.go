@@ -161,6 +161,12 @@ func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, c co
 	if s.orphaned > 0 {
 		d.engine.Log.Warn("workqueue: Redrive left tasks dead because their predecessors have not succeeded; redrive those first", "queue", d.Name, "tasks", s.orphaned)
 	}
+	if s.superseded > 0 {
+		d.engine.Log.Info("workqueue: Redrive left tasks dead because later debounced submits have superseded them; Purge removes them", "queue", d.Name, "tasks", s.superseded)
+	}
+	if s.cyclic > 0 {
+		d.engine.Log.Warn("workqueue: Redrive left tasks dead because they would wait for tasks that wait for their own group; redrive them when the group has ended", "queue", d.Name, "tasks", s.cyclic)
+	}
 	return n, err
 }
 
@@ -174,6 +180,8 @@ type sweeping struct {
 	skipped     uint64
 	expired     uint64
 	orphaned    uint64
+	superseded  uint64
+	cyclic      uint64
 	noQueue     bool
 	over        bool
 }
@@ -217,6 +225,7 @@ func (s *sweeping) part(ctx context.Context) (err error) {
 	s.done, s.next.From = s.done+int(a.Done), a.Next
 	s.skipped, s.noQueue = s.skipped+a.Skipped, a.NoQueue
 	s.expired, s.orphaned = s.expired+a.Expired, s.orphaned+a.Orphaned
+	s.superseded, s.cyclic = s.superseded+a.Superseded, s.cyclic+a.Cyclic
 	s.over = a.Next == 0 || s.limit > 0 && s.done >= s.limit
 	return nil
 }

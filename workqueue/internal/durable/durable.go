@@ -421,6 +421,9 @@ func submitRefused(res command.Result) error {
 	case command.NotFound:
 		return fmt.Errorf("predecessor or group %s: %w", taskid.Durable(command.TaskID(res.N)), queuetype.ErrNotFound)
 	case command.Conflict:
+		if len(res.Body) > 0 { // the member would wait for its own group
+			return fmt.Errorf("%w: %s", consensus.ErrInvalid, display.Text(string(res.Body)))
+		}
 		return fmt.Errorf("add to %s: %w", taskid.Durable(command.TaskID(res.N)), queuetype.ErrGroupEnded)
 	default:
 		return refused(res)

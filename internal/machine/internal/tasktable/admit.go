@@ -27,6 +27,9 @@ func (t *Table) requeue(a *table.Step, x *task, delayed command.TaskState) {
 // enter makes a task ready, unless it has to wait for other tasks or for its time. Every way into a
 // queue ends here, and assign checks the deadline and the queue's limits before each start.
 func (t *Table) enter(a *table.Step, x *task, delayed command.TaskState) {
+	if x.place == command.StateBlocked || x.place == command.StateWaiting {
+		t.noteRelease(a, x)
+	}
 	to := command.StateReady
 	switch at, _ := t.corrections.times(x); {
 	case x.held():

@@ -230,6 +230,15 @@ func (t *Table) assign(a *table.Step, q *queue) (finished bool) {
 			t.expire(a, x)
 			continue
 		}
+		if len(q.sweeps) > 0 {
+			if s := t.sweepOf(a, x); s != nil {
+				if !a.Spend(table.WorkAlarms) {
+					return false
+				}
+				t.cancelEarly(a, s, x)
+				continue
+			}
+		}
 		if w.owner.session.Silent(a.Clock) {
 			q.hungry.remove(w) // until it is heard
 			continue
@@ -305,6 +314,9 @@ func (t *Table) tell(a *table.Step, w *worker) {
 		t.batch = t.batch[:0]
 		for ; w.untold != nil && size < toldBytes; w.untold = w.untold.mates.Next {
 			t.batch = append(t.batch, t.assigned(w.untold))
+			if g := &t.batch[len(t.batch)-1]; g.Deadline != 0 && w.untold.more.activeDeadline() != 0 {
+				g.Left = g.Deadline - min(g.Deadline, a.Now())
+			}
 			size += int(w.untold.weight())
 		}
 		t.sessions.BeforeWrite(s.ID)

@@ -42,7 +42,7 @@ func (t *Table) expire(a *table.Step, x *task) {
 	if t.third() {
 		x.extra().deadlineState = deadlineMissed
 	}
-	t.conclude(a, x, command.StateDead, deadlineText, nil)
+	t.declareDead(a, x, "deadline", deadlineText)
 }
 
 func (x *task) expired() bool { return x.more != nil && x.more.deadlineState == deadlineMissed }

@@ -155,6 +155,12 @@ func (t *Table) conclude(a *table.Step, x *task, how command.TaskState, err stri
 	t.bury(a, x, how)
 }
 
+// declareDead ends a task that no worker has reported as dead, and so none has logged.
+func (t *Table) declareDead(a *table.Step, x *task, cause, err string) {
+	a.Out.Deaths = append(a.Out.Deaths, command.Death{Queue: x.queue.settings.Queue, ID: x.id, Attempts: uint64(x.attempt), Cause: cause, Err: err})
+	t.conclude(a, x, command.StateDead, err, nil)
+}
+
 // settled notes how a task has ended, and gives back what only the unfinished have.
 func (t *Table) settled(x *task, how command.TaskState, err string, value []byte) {
 	more := x.extra()
@@ -173,7 +179,7 @@ func (t *Table) settled(x *task, how command.TaskState, err string, value []byte
 	}
 	if how != command.StateDead { // the dead may be tried once more
 		x.payload, more.checkpoint, more.carried = nil, nil, nil
-		more.memo = nil
+		x.dropMemo()
 		x.queue.unchoose(x)
 		if more.ties != nil {
 			more.ties.after = nil
@@ -225,6 +231,7 @@ func (x *task) keeps() uint64 {
 // forget drops a finished task.
 func (t *Table) forget(x *task) {
 	t.exhume(x)
+	x.dropMemo()
 	t.unwatch(x)
 	t.setGate(x, "")
 	x.queue.unchoose(x)
@@ -369,7 +376,7 @@ func (t *Table) lose(a *table.Step, x *task, o *owner, alone bool) {
 		t.trimBlames()
 	}
 	if most := x.queue.settings.MaxCrashes; uint64(x.crashes) >= most {
-		t.conclude(a, x, command.StateDead, fmt.Sprintf("its worker was lost %d times, the last one on node %s", x.lost, o.node), nil)
+		t.declareDead(a, x, "lost workers", fmt.Sprintf("its worker was lost %d times, the last one on node %s", x.lost, o.node))
 		return
 	}
 	t.move(x, command.StateNone, nil)

@@ -70,6 +70,9 @@ func (q *queue) state(k *codec.Coder) {
 		k.Bool(&q.resumed)
 		q.override.Fields(k)
 	}
+	if k.Has(version.Fourth) {
+		codec.List(k, &q.sweeps)
+	}
 }
 
 // readQueue reads what queue.Fields has written and must change with it. They are two functions,
@@ -242,6 +245,7 @@ type stored struct {
 	members     *group
 	memberOf    command.TaskID
 	gate        string
+	releasedBy  uint64
 }
 
 func (x *task) stored() stored {
@@ -251,7 +255,7 @@ func (x *task) stored() stored {
 	}
 	if s.ties != nil {
 		s.after, s.fairKey, s.untilStart = s.ties.after, s.ties.fairKey, s.ties.untilStart
-		s.members, s.memberOf, s.gate = s.ties.members, s.ties.memberOf, s.ties.gate
+		s.members, s.memberOf, s.gate, s.releasedBy = s.ties.members, s.ties.memberOf, s.ties.gate, s.ties.releasedBy
 		if l := s.ties.line; l != nil {
 			s.needs, s.soft, s.excluded = l.needs, l.soft, l.excluded
 		}
@@ -314,6 +318,9 @@ func (s *stored) Fields(k *codec.Coder) {
 			s.members.Fields(k)
 		}
 		k.String(&s.gate)
+	}
+	if k.Has(version.Fourth) {
+		k.Uint64(&s.releasedBy)
 	}
 }
 
@@ -415,6 +422,10 @@ func (t *Table) restore(s *stored) bool {
 	if s.members != nil || s.memberOf != 0 {
 		x.tie().members, x.tie().memberOf = s.members, s.memberOf
 	}
+	if s.releasedBy != 0 {
+		x.tie().releasedBy = s.releasedBy
+	}
+	x.addFormerHolder()
 	t.setGate(x, s.gate)
 	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != ((len(s.after) > 0 || x.held()) && to != command.StateBlocked && to != command.StateDead) {
 		return false

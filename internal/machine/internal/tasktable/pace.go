@@ -3,6 +3,7 @@ package tasktable
 import (
 	"math/bits"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -30,6 +31,29 @@ func (q *queue) repace(clock uint64) {
 	if over, all := bits.Mul64(q.settings.Every, max(q.settings.Burst, 1)); over == 0 {
 		q.onTime = min(q.onTime, table.Later(clock, all))
 	}
+}
+
+// carryStarts follows a change of the pace, from version 4 on. The starts that were allowed at once
+// under the earlier settings still are, up to the new burst, and no more. Without an earlier pace
+// the whole burst is allowed.
+func (q *queue) carryStarts(before *command.QueueSettings, clock uint64) {
+	now := &q.settings
+	if before.Every == now.Every && before.Burst == now.Burst {
+		return
+	}
+	oldOver, oldSpan := bits.Mul64(before.Every, max(before.Burst, 1))
+	newOver, newSpan := bits.Mul64(now.Every, max(now.Burst, 1))
+	if before.Every == 0 || oldOver > 0 || newOver > 0 {
+		q.onTime = min(q.onTime, clock)
+		return
+	}
+	credit := oldSpan - min(oldSpan, q.onTime-min(q.onTime, clock))
+	if hi, lo := bits.Mul64(credit, now.Every); hi < before.Every {
+		credit, _ = bits.Div64(hi, lo, before.Every)
+	} else {
+		credit = newSpan
+	}
+	q.onTime = table.Later(clock, newSpan-min(newSpan, credit))
 }
 
 // pace makes the clock look at the queue again at a time; 0 is not needed any more.

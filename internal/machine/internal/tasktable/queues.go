@@ -87,6 +87,9 @@ func (t *Table) deleteQueue(a *table.Step, c *command.DeleteQueue) command.Resul
 		left += n
 	}
 	if left > 0 {
+		rest := command.Sweep{Action: command.SweepCancel, Reason: "queue deleted"}
+		rest.Filter.States = sweptStates(&rest)
+		t.keepOpen(a, q, q.resumeSweep(&rest))
 		return command.Result{N: left}
 	}
 	t.dropUniques(q)

@@ -16,6 +16,9 @@ type memo struct {
 	needs  []string // of a dead task: the labels that it asked for
 	soft   bool
 	start  uint64 // real time before which it must not start; 0 is none. From version 3 on
+
+	superseded bool              // see supersede.go. From version 4 on
+	holders    table.Links[task] // in queue.formerHolders
 }
 
 func (x *task) memorize() *memo {
@@ -48,12 +51,16 @@ func (m *memo) Fields(k *codec.Coder) {
 	if k.Has(version.Third) {
 		k.RealTime(&m.start)
 	}
+	if k.Has(version.Fourth) {
+		k.Bool(&m.superseded)
+	}
 }
 
 // rememberKey keeps the unique key that a task has lost, if the task is dead or may still die.
 func (t *Table) rememberKey(x *task, u *unique) {
 	if t.second() && (x.place < command.StateStopping || x.place == command.StateDead) {
 		x.memorize().unique = u
+		x.addFormerHolder()
 	}
 }
 
@@ -100,13 +107,15 @@ func (t *Table) orphaned(x *task) bool {
 // redriveAll redrives those of the dead tasks that a submit would accept and let run, and counts the
 // others in answer. It returns a refusal only if it has redriven none.
 func (t *Table) redriveAll(a *table.Step, f *command.TaskFilter, dead []*task, answer *command.SweepAnswer) command.Result {
-	skipped := map[command.TaskID]bool{}
+	skipped, cycles := map[command.TaskID]bool{}, cycleFinder{}
 	for _, x := range dead {
 		if m := x.more.memo; m != nil && m.unique != nil {
 			t.freeIfLapsed(a, x.queue, m.unique.key)
 		}
 		named := len(f.IDs) > 0 || x.expired() && f.States&command.ExpiredTasks != 0
 		switch {
+		case x.outdated():
+			answer.Superseded++
 		case t.third() && !named && (x.expired() || t.late(a, x)):
 			answer.Expired++
 		case t.staysDead(x, skipped):
@@ -114,6 +123,8 @@ func (t *Table) redriveAll(a *table.Step, f *command.TaskFilter, dead []*task, a
 			answer.Skipped++
 		case t.third() && t.orphaned(x):
 			answer.Orphaned++
+		case t.closesCycle(cycles, x):
+			answer.Cyclic++
 		default:
 			if r := t.refuseRedrive(x); r.Code != command.OK {
 				if answer.Done == 0 {
@@ -123,7 +134,9 @@ func (t *Table) redriveAll(a *table.Step, f *command.TaskFilter, dead []*task, a
 				return command.Result{}
 			}
 			answer.Done++
-			t.redrive(a, x)
+			if t.redrive(a, x); x.place == command.StateWaiting || x.place == command.StateBlocked {
+				clear(cycles) // it may wait for a group
+			}
 		}
 	}
 	return command.Result{}
@@ -174,7 +187,8 @@ func (t *Table) reclaim(a *table.Step, x *task) {
 	if m == nil {
 		return
 	}
-	x.more.memo, x.more.at = nil, m.start
+	x.dropMemo()
+	x.more.at = m.start
 	x.queue.choose(x, m.needs, m.soft)
 	if u := m.unique; u != nil && x.more.unique == nil {
 		u.queue, u.id = x.queue, x.id

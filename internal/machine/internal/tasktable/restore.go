@@ -8,7 +8,10 @@ func (t *Table) KeepSettings(present *Table, clock uint64) {
 	// In any order: no queue depends on another, and heaps are ordered by what is in them (R1).
 	for name, q := range present.queues {
 		mine := t.queue(name)
-		mine.inheritControls(q)
+		before := mine.settings
+		if mine.inheritControls(q); present.fourth() {
+			mine.carryStarts(&before, clock)
+		}
 		mine.still = max(q.still, present.lastBelief(q))
 		if present.third() { // the starts since the backup still count against the rate
 			mine.onTime = max(mine.onTime, q.onTime)

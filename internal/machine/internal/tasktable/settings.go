@@ -208,10 +208,12 @@ func (t *Table) undeclare(a *table.Step, q *queue) {
 	q.declared = nil
 }
 
-// DropDeclarations drops the declarations of every queue, and leaves the settings as they are.
+// DropDeclarations drops what the queues keep for their clients, which is declarations and open sweeps.
+// It leaves the settings as they are.
 func (t *Table) DropDeclarations(a *table.Step) {
 	for _, name := range table.SortedKeys(t.queues) {
 		t.undeclare(a, t.queues[name])
+		t.queues[name].sweeps = nil
 	}
 }
 

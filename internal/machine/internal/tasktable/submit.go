@@ -37,8 +37,10 @@ func withDefaults(s command.QueueSettings) command.QueueSettings {
 
 // enforce puts settings in force.
 func (t *Table) enforce(a *table.Step, q *queue, s command.QueueSettings) {
-	recap := s.MaxPerKey != q.settings.MaxPerKey
-	q.settings = s
+	recap, before := s.MaxPerKey != q.settings.MaxPerKey, q.settings
+	if q.settings = s; t.fourth() {
+		q.carryStarts(&before, a.Clock)
+	}
 	if recap {
 		t.recap(q)
 	}
@@ -65,11 +67,14 @@ func (t *Table) CheckSubmit(a *table.Step, c *command.Submit) command.Result {
 	}
 	q := t.queues[c.Queue]
 	freed := t.freedKeys(a, q, c.Tasks)
+	taken := func(i int) bool { return q != nil && q.uniques[c.Tasks[i].Unique] != nil && !freed[i] }
+	mayWait := false // some member may wait for other tasks
 	for i := range c.Tasks {
-		if q != nil && q.uniques[c.Tasks[i].Unique] != nil && !freed[i] {
+		if taken(i) {
 			continue // a duplicate waits for nothing
 		}
 		if c.Tasks[i].Group != 0 {
+			mayWait = mayWait || c.Tasks[i].OrderKey != "" || len(c.Tasks[i].After) > 0
 			if r := t.checkGroup(&c.Tasks[i].Grouping); r.Code != command.OK {
 				return r
 			}
@@ -78,6 +83,11 @@ func (t *Table) CheckSubmit(a *table.Step, c *command.Submit) command.Result {
 			if t.byID.at(id) == nil { // nobody knows whether it has succeeded
 				return command.Result{Code: command.NotFound, N: uint64(id)}
 			}
+		}
+	}
+	if mayWait && t.fourth() {
+		if r := t.checkCycles(q, c.Tasks, taken); r.Code != command.OK {
+			return r
 		}
 	}
 	return t.lacks(c, freed)

@@ -1,7 +1,9 @@
 package tasktable
 
 import (
+	"cmp"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -11,12 +13,12 @@ import (
 // sweepSlices times Bounds.Slice is how many tasks one command changes, from version 2 on.
 const sweepSlices = 2
 
-// search hands the candidates that a filter selects to take, until that has no more room. It returns
-// the ID with which to go on; 0 is the end.
-func search(candidates iter.Seq[*task], f *command.TaskFilter, wall int64, take func(*task) bool) (next command.TaskID) {
+// search hands candidates to take, until that has no more room. It returns the ID with which to go
+// on; 0 is the end.
+func search(candidates iter.Seq[*task], take func(*task) bool) (next command.TaskID) {
 	looked := 0
 	for x := range candidates {
-		if looked++; looked > command.MaxTasksExamined || filterNames(f, x, wall) && !take(x) {
+		if looked++; looked > command.MaxTasksExamined || !take(x) {
 			return x.id
 		}
 	}
@@ -91,9 +93,13 @@ func filterNames(f *command.TaskFilter, x *task, wall int64) bool {
 		(f.Older == 0 || uint64(max(wall-x.submitted, 0)) >= f.Older)
 }
 
-// hasKey reports whether key is empty, or is the task's order key, fair key or current unique key.
-func (x *task) hasKey(key string) bool {
-	return key == "" || key == x.fairKey() || x.lane != nil && key == x.lane.key || x.more != nil && x.more.unique != nil && key == x.more.unique.key
+// hasKey reports whether key is empty, or is the task's order key, fair key or current unique key. From
+// version 4 on, a dead task also has the unique key that it gave up.
+func (t *Table) hasKey(x *task, key string) bool {
+	if key == "" || key == x.fairKey() || x.lane != nil && key == x.lane.key || x.more != nil && x.more.unique != nil && key == x.more.unique.key {
+		return true
+	}
+	return x.place == command.StateDead && t.fourth() && x.more.memo != nil && x.more.memo.unique != nil && key == x.more.memo.unique.key
 }
 
 // list answers QueryTasks and QueryNewestTasks.
@@ -111,8 +117,8 @@ func (t *Table) list(q *command.Query, now moment) command.Result {
 	if q.Kind == command.QueryNewestTasks {
 		candidates = t.newestCandidates
 	}
-	page.Next = search(candidates(queue, &q.Filter, command.TaskID(q.Seq)), &q.Filter, now.wall, func(x *task) bool {
-		if !x.hasKey(q.After) {
+	page.Next = search(candidates(queue, &q.Filter, command.TaskID(q.Seq)), func(x *task) bool {
+		if !filterNames(&q.Filter, x, now.wall) || !t.hasKey(x, q.After) {
 			return true
 		}
 		one := x.info()
@@ -183,22 +189,26 @@ func (t *Table) sweep(a *table.Step, c *command.Sweep) command.Result {
 		answer.Next = max(c.From, 1)
 		return command.Result{Body: a.Encode(&answer, 16)}
 	}
-	if most := sweepSlices * uint64(t.limit.BatchSize()); t.second() && (c.Limit == 0 || c.Limit > most) {
-		c.Limit = most
+	s := q.resumeSweep(c)
+	most := cmp.Or(c.Limit, math.MaxUint64)
+	most -= min(most, s.done)
+	if t.second() {
+		most = min(most, sweepSlices*uint64(t.limit.BatchSize()))
 	}
 	var named []*task // first, because the end of one may forget others
-	answer.Next = search(t.candidates(q, &c.Filter, c.From), &c.Filter, a.Wall, func(x *task) bool {
-		if !x.hasKey(c.Key) {
-			return true
-		}
-		if c.Limit > 0 && uint64(len(named)) >= c.Limit {
+	answer.Next = t.searchFor(a, q, &s, func(x *task) bool {
+		if uint64(len(named)) >= most {
 			return false
 		}
 		named = append(named, x)
 		return true
 	})
+	if done := s.done + uint64(len(named)); answer.Next != 0 && (c.Limit == 0 || done < c.Limit) {
+		s.next.From, s.next.Limit = answer.Next, c.Limit-min(c.Limit, done)
+		t.keepOpen(a, q, s)
+	}
 	if !redrive {
-		answer.Done = t.changeAll(a, c, named)
+		answer.Done = s.done + t.changeAll(a, c, named)
 	} else if r := t.redriveAll(a, &c.Filter, named, &answer); r.Code != command.OK {
 		return r
 	}

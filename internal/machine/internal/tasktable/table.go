@@ -117,6 +117,9 @@ type queue struct {
 	resumed    bool // it was ever resumed, so a restore does not pause it
 	override   override
 
+	sweeps        []openSweep                 // from cluster version 4 on
+	formerHolders map[string]table.List[task] // by unique key; see task.formerKey
+
 	savedTasks                             table.Barrier
 	savedUniques, savedLanes, savedTenants table.MapBarrier
 	savedTurns, savedDeclared              table.Barrier // of the queue itself
@@ -360,7 +363,7 @@ func (t *Table) Due(a *table.Step) {
 		case t.late(a, x):
 			t.expire(a, x)
 		case x.gathering():
-			t.conclude(a, x, command.StateDead, "its group was idle for 7 days and never closed", nil)
+			t.declareDead(a, x, "abandoned group", "its group was idle for 7 days and never closed")
 		default:
 			t.move(x, command.StateReady, nil)
 			t.touch(x.queue)

@@ -24,6 +24,8 @@ type ties struct {
 	memberOf command.TaskID // the final task of its group; 0 is none
 
 	gate string // the key that it waits for; "" is none
+
+	releasedBy uint64 // the open sweep that selected it when it stopped waiting; 0 is none
 }
 
 func (x *task) tie() *ties {
@@ -192,7 +194,11 @@ func (t *Table) followAll(a *table.Step) {
 // followed tells a task how one that it waits for has ended.
 func (t *Table) followed(a *table.Step, y *task, ended command.TaskID, how command.TaskState) {
 	if !succeeded(how) {
-		t.orphan(a, y, ended, how)
+		if s := t.sweepOf(a, y); s != nil {
+			t.cancelEarly(a, s, y)
+		} else {
+			t.orphan(a, y, ended, how)
+		}
 		return
 	}
 	y.tie().after = slices.DeleteFunc(y.tie().after, func(id command.TaskID) bool { return id == ended })
@@ -204,7 +210,7 @@ func (t *Table) followed(a *table.Step, y *task, ended command.TaskID, how comma
 // orphan ends a task that waited for one that has not succeeded.
 func (t *Table) orphan(a *table.Step, x *task, broken command.TaskID, how command.TaskState) {
 	// With the d that package workqueue puts before an id, so that people can look for it.
-	t.conclude(a, x, command.StateDead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.Name()), nil)
+	t.declareDead(a, x, "failed predecessor", fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.Name()))
 }
 
 func (o *outcome) Fields(k *codec.Coder) { k.Uint64((*uint64)(&o.id)); k.Uint8((*uint8)(&o.how)) }

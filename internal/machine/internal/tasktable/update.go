@@ -74,8 +74,10 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 		if u := q.uniques[s.Unique]; u != nil {
 			t.free(u)
 		}
+		t.supersede(q, s.Unique)
 		return t.add(a, q, s)
 	}
+	t.supersede(q, s.Unique)
 	r := revision{at: after(a, s.Delay), priority: s.Priority, replace: true, payload: s.Payload, carry: s.Carry}
 	if s.Deadline != 0 {
 		r.deadline = max(after(a, s.Deadline), 1)
@@ -96,7 +98,7 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 func (t *Table) superseded(x *task) bool {
 	m, s := x.more.memo, x.more.ties
 	return t.third() && m != nil && m.unique != nil && m.unique.until == 0 &&
-		(s == nil || !s.untilStart) && x.queue.uniques[m.unique.key] != nil
+		(s == nil || !s.untilStart) && (m.superseded || x.queue.uniques[m.unique.key] != nil)
 }
 
 // revision is the new state of a task that has no worker.

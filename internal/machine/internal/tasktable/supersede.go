@@ -1,0 +1,60 @@
+package tasktable
+
+import "github.com/clatter-go/clatter/internal/machine/internal/table"
+
+// The last payload of a debounce key runs last. From version 4 on, a debounced submit therefore marks
+// the earlier tasks of its key that are running or dead. Those are neither retried nor redriven.
+
+func amongHolders(x *task) *table.Links[task] { return &x.more.memo.holders }
+
+// formerKey returns the unique key that a task has lost, unless a debounced submit has superseded it.
+func (x *task) formerKey() string {
+	if x.more == nil || x.more.memo == nil || x.more.memo.unique == nil || x.more.memo.superseded {
+		return ""
+	}
+	return x.more.memo.unique.key
+}
+
+// addFormerHolder indexes a task that has just got a memo of its key.
+func (x *task) addFormerHolder() {
+	q, key := x.queue, x.formerKey()
+	if key == "" {
+		return
+	}
+	if q.formerHolders == nil {
+		q.formerHolders = map[string]table.List[task]{}
+	}
+	holders := q.formerHolders[key]
+	holders.Push(x, amongHolders)
+	q.formerHolders[key] = holders
+}
+
+// dropMemo removes the memo of a task, if it has one.
+func (x *task) dropMemo() {
+	if q, key := x.queue, x.formerKey(); key != "" {
+		holders := q.formerHolders[key]
+		if holders.Remove(x, amongHolders); holders.First == nil {
+			delete(q.formerHolders, key)
+		} else {
+			q.formerHolders[key] = holders
+		}
+	}
+	x.more.memo = nil
+}
+
+// supersede marks the tasks that have had a key.
+func (t *Table) supersede(q *queue, key string) {
+	if !t.fourth() {
+		return
+	}
+	for holders := q.formerHolders[key]; holders.First != nil; {
+		x := holders.First
+		x.changing()
+		holders.Remove(x, amongHolders)
+		x.more.memo.superseded = true
+	}
+	delete(q.formerHolders, key)
+}
+
+// outdated reports whether a debounced submit has superseded a task.
+func (x *task) outdated() bool { return x.more.memo != nil && x.more.memo.superseded }
