@@ -19,10 +19,12 @@ type Batch struct {
 // BatchHandler runs one attempt of each task; there is at least one. Its error, or its panic, applies
 // as that of a [Handler] does to every task that has no outcome from [BatchTask.SetOutcome]. A task's
 // last retry is a batch of one, so with MaxAttempts above 1 a bad task does not use up all attempts of others.
+// A task that has lost two workers also runs alone, and so does one whose earlier batch still hangs.
 //
 // ctx ends after the shortest [Timeout] among the tasks, counted from the call. It also ends when a
 // claim is lost, when all tasks are cancelled, and when the workers must stop. A task that fails after
-// ctx has ended because of another task is retried at once, and the attempt does not count.
+// ctx has ended because of another task is retried at once, and the attempt does not count. A handler
+// that has not returned one Lease after ctx ended counts as having returned the cause.
 type BatchHandler[T any] func(ctx context.Context, tasks []*BatchTask[T]) error
 
 // BatchTask is a task in a batch. It is valid while its handler runs.
@@ -35,22 +37,37 @@ type BatchTask[T any] struct {
 }
 
 // SetOutcome decides what becomes of this task when the handler returns, as if a [Handler] had returned
-// err for it: nil is done. The last call counts.
+// err for it: nil is done. The last call counts. If the handler hangs, the outcome applies all the same.
 func (t *BatchTask[T]) SetOutcome(err error) {
+	defer t.lock()()
 	t.outcome, t.decided, t.late = err, true, t.batch != nil && t.batch.Err() != nil
+}
+
+// said returns what the handler has set so far.
+func (t *BatchTask[T]) said() verdict {
+	defer t.lock()()
+	return verdict{t.outcome, t.decided, t.late, t.result, t.checkpoint}
 }
 
 // Context ends when the batch's context does, or when this task is cancelled. It has the values that
 // hooks and middleware have added for this task.
-func (t *BatchTask[T]) Context() context.Context { return t.ctx }
+func (t *BatchTask[T]) Context() context.Context {
+	if t.ctx == nil { // a test has made the task
+		return context.Background()
+	}
+	return t.ctx
+}
 
 // HandleBatch is [Queue.Handle] for a handler that takes several tasks at once. A batch starts when it
-// has b.Size tasks or its first task has waited for b.Wait. w.N batches run at a time; the default
-// is 1, and w.N times b.Size is at most 65 536. If it is set to 1, no batch starts while another hangs; see [Workers].
+// has b.Size tasks, when its first task has waited for b.Wait, or shortly before the [Deadline] of one of
+// its tasks. w.N batches run at a time; the default is 1, and w.N times b.Size is at most 65 536. While
+// all of them run, the node leaves further tasks to others. If w.N is set to 1, no batch starts while
+// another hangs; see [Workers].
 //
-// Attempts, results, middleware, hooks, metrics, Concurrency and Rate all apply to single tasks. A task
-// counts as running while it waits for its batch. When ctx ends or the node leaves, such tasks are
-// handed back, and running batches have w.Drain to finish.
+// Attempts, results, middleware, hooks, metrics, Concurrency and Rate all apply to single tasks, and an
+// attempt begins with its batch. A durable task that waits for its batch is claimed, so it counts as
+// running. When ctx ends or the node leaves, such tasks are handed back, and running batches have
+// w.Drain to finish.
 func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, w Workers) error {
 	def(&b.Size, 100)
 	def(&b.Wait, 100*time.Millisecond)
@@ -64,18 +81,9 @@ func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, 
 		return q.failed("handle", check.Invalid("the BatchHandler", "is nil"))
 	}
 	q.engine.env.Hooks.WarnIfShortButNotNone("Batch.Wait", b.Wait)
-	c := &collector[T]{
-		Batch: b, queue: q, handler: h,
-		arrivals: make(chan *member[T]), slots: make(chan struct{}, w.N), stopped: make(chan struct{}),
-	}
-	if serial {
-		c.gate = executor.NewGate()
-	}
-	served := make(chan struct{})
-	defer c.work.Wait()
-	defer close(served)
-	c.work.Go(func() { c.collect(served) })
-	return q.serve(ctx, c.join, w.Use, executor.PoolOptions{N: w.N * b.Size, Drain: w.Drain, Batch: true, Stopped: c.stopped, Serial: serial, Gate: c.gate})
+	c := &batcher[T]{queue: q, handler: h, wait: b.Wait, seats: map[*executor.Job]*seat[T]{}}
+	batch := &executor.BatchOptions{Size: b.Size, Wait: b.Wait, Run: c.run}
+	return q.serve(ctx, c.join, w.Use, executor.PoolOptions{N: w.N, Drain: w.Drain, Batch: batch, Serial: serial})
 }
 
 func (b Batch) check(workers int) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/lock"
@@ -22,7 +23,8 @@ import (
 // time to leave or is closed. Who ignores that must check Claim where it writes.
 type Handler[T any] func(ctx context.Context, t *Task[T]) error
 
-// Task is one attempt of a task. It is valid while its handler runs.
+// Task is one attempt of a task. It is valid while its handler runs. A test of a handler may make
+// one itself: it has no earlier attempt, and what the handler sets is dropped.
 type Task[T any] struct {
 	ID        TaskID
 	Payload   T
@@ -33,14 +35,26 @@ type Task[T any] struct {
 	Submitted time.Time  // by the clock of the leader, or of the submitter's node
 
 	job        *executor.Job
+	mu         *sync.Mutex // in a batch, guards what follows and the BatchTask's outcome; otherwise nil
 	result     []byte
 	checkpoint []byte // the last one, of this attempt or an earlier one
 }
 
+// lock lets a batch read what its handler has set while that still runs. t may be nil.
+func (t *Task[T]) lock() (unlock func()) {
+	if t == nil || t.mu == nil {
+		return func() {}
+	}
+	t.mu.Lock()
+	return t.mu.Unlock
+}
+
 // SetResult sets what Wait returns once the attempt has succeeded; the last call
 // counts. v is encoded at once, at most 64 KiB.
-func (t *Task[T]) SetResult(v any) (err error) {
-	t.result, err = encode("result", v, check.MaxResult)
+func (t *Task[T]) SetResult(v any) error {
+	b, err := encode("result", v, check.MaxResult)
+	defer t.lock()()
+	t.result = b
 	return err
 }
 
@@ -55,14 +69,16 @@ func (t *Task[T]) Checkpoint(v any) error {
 	if err != nil {
 		return err
 	}
-	t.checkpoint = b
-	durable.SaveCheckpoint(t.job, b)
+	defer t.lock()()
+	if t.checkpoint = b; t.job != nil {
+		durable.SaveCheckpoint(t.job, b)
+	}
 	return nil
 }
 
 // Resume decodes the last checkpoint of an earlier attempt. False: there is none.
 func (t *Task[T]) Resume(into any) (bool, error) {
-	if len(t.job.Checkpoint) == 0 {
+	if t.job == nil || len(t.job.Checkpoint) == 0 {
 		return false, nil
 	}
 	return true, wire.Unmarshal(t.job.Checkpoint, into)
@@ -135,7 +151,7 @@ func Unique(key string, window time.Duration) TaskOption {
 }
 
 // OrderKey makes tasks of one key run one at a time, in the order of their submits. Durable queues
-// only. A handler that hangs after its Timeout is given up, and the next task of its key may then start.
+// only. A handler that hangs after its Timeout or a Cancel is given up, and the next task of its key may then start.
 func OrderKey(key string) TaskOption { return func(s *spec) { s.OrderKey, s.ordered = key, true } }
 
 func (s *spec) check(m Mode) error {

@@ -143,7 +143,7 @@ func (d *Queue) Steal(o *steal.Victim, want int) {
 // the node leaves first, or has no free worker any more.
 func (d *Queue) awaitProcessor() bool {
 	for e := d.engine; e.TypicalDelay() >= lag.Harmful; {
-		if !e.Sleep(steal.RetryDelay) || e.IsDraining() || d.Ready()+int(d.Running.Load()) >= d.Capacity() {
+		if !e.Sleep(steal.RetryDelay) || e.IsDraining() || d.Ready()+d.Occupied() >= d.Capacity() {
 			return false
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -228,10 +229,14 @@ func (h *hand) assigned(a command.Assignment) {
 }
 
 func (h *hand) job(t *command.Assigned) *executor.Job {
+	var deadline int64
+	if t.Left != 0 {
+		deadline = executor.UnixAfter(time.Now(), time.Duration(min(t.Left, math.MaxInt64)))
+	}
 	return &executor.Job{
 		ID: taskid.Durable(t.ID), Number: uint64(t.ID), Claim: t.Claim,
 		Attempt: int32(t.Attempt), Failed: int32(t.Attempt) - 1 - int32(t.Lost),
-		OrderKey: t.OrderKey, Submitted: t.Submitted, Payload: t.Payload, Checkpoint: t.Checkpoint, Carry: t.Carry, Owner: h,
+		OrderKey: t.OrderKey, Submitted: t.Submitted, Deadline: deadline, Payload: t.Payload, Checkpoint: t.Checkpoint, Carry: t.Carry, Owner: h,
 		Limits: executor.Limits{Attempts: int(t.Own.Attempts), Timeout: time.Duration(t.Own.Timeout)}.OrNil(),
 	}
 }

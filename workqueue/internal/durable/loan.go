@@ -72,6 +72,9 @@ func (l *loan) parcel() []byte {
 			OrderKey: j.OrderKey, Submitted: j.Submitted, Payload: j.Payload, Checkpoint: j.Checkpoint, Carry: j.Carry,
 			Own: command.Allowance{Attempts: uint32(own.Attempts), Timeout: uint64(own.Timeout)},
 		}
+		if j.Deadline != 0 {
+			a.Tasks[i].Left = uint64(max(time.Until(time.Unix(0, j.Deadline)), 1))
+		}
 	}
 	return command.Encode(&a)
 }

@@ -3,7 +3,6 @@ package executor
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -14,70 +13,6 @@ import (
 // serial pool gets no extra worker, and a task keeps its claim under a Concurrency of one. Such
 // a handler blocks other tasks until it returns, which the log and the metrics show.
 
-// Gate keeps the other workers of a serial batch pool from taking tasks while its batch hangs.
-type Gate struct{ state atomic.Pointer[gateState] }
-
-type gateState struct{ shut, reopened chan struct{} }
-
-// NewGate returns an open gate.
-func NewGate() *Gate {
-	g := &Gate{}
-	g.state.Store(&gateState{make(chan struct{}), make(chan struct{})})
-	return g
-}
-
-// Shut returns a channel that is closed if the gate is shut, or else when it is next shut. It is nil
-// for a nil gate.
-func (g *Gate) Shut() <-chan struct{} {
-	if g == nil {
-		return nil
-	}
-	return g.state.Load().shut
-}
-
-func (g *Gate) isShut() bool {
-	select {
-	case <-g.Shut():
-		return true
-	default:
-		return false
-	}
-}
-
-// set shuts an open gate, or opens a shut one. Executor.mu is held.
-func (g *Gate) set(shut bool) {
-	switch {
-	case g == nil:
-	case shut:
-		close(g.state.Load().shut)
-	default:
-		close(g.state.Swap(&gateState{make(chan struct{}), make(chan struct{})}).reopened)
-	}
-}
-
-// waitAtGate reports whether the pool's gate was shut. In that case it has put back the worker's
-// jobs, and waited until the gate opened or the pool stopped.
-func (w *worker) waitAtGate(j *Job) bool {
-	x, state := w.executor, w.pool.gate.state.Load()
-	select {
-	case <-state.shut:
-	default:
-		return false
-	}
-	w.clockOut()
-	for ok := true; ok; j, ok = w.ring.Shift() {
-		x.inbox.push(j)
-	}
-	w.stock(false)
-	x.wake()
-	x.watch()
-	select {
-	case <-state.reopened:
-	case <-w.pool.stopping:
-	}
-	return true
-}
-
 // countHung adds n to the hung workers of a serial pool, which is blocked while it has any.
 // Executor.mu is held.
 func (p *pool) countHung(n int) {
@@ -86,17 +21,9 @@ func (p *pool) countHung(n int) {
 	switch blocked := p.hung > 0; {
 	case blocked && !was:
 		x.Metrics.CountBlocking(1)
-		p.gate.set(true)
 	case was && !blocked:
 		x.Metrics.CountBlocking(-1)
-		p.gate.set(false)
 	}
-	gated := 0
-	if p.hung > 0 && !p.stopped() { // the workers of a stopped pool have left the crew
-		gated = p.size - p.hung
-	}
-	x.gated.Add(int32(gated - p.gated))
-	p.gated = gated
 }
 
 // holdOnlySlot waits while a hung durable job has the only slot of its queue. It reports

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -19,15 +20,27 @@ const (
 	// maxExtraWorkers limits the extra workers of a pool, unless the pool is so large that it needs
 	// more to hang maxHungPerTask times over.
 	maxExtraWorkers = 1024
+
+	// orderKeyLeases is for how many leases a cancelled task keeps its order key while its handler runs.
+	// A handler that is only slow to stop must not overlap with the next task of the key.
+	orderKeyLeases = 6
 )
 
 // hang is the state of a hung handler. Executor.mu guards it.
 type hang struct {
 	job      *Job
-	replaced bool // the pool has an extra worker
-	released bool // the node no longer has the task, so the worker counts in Executor.stuck
-	serial   bool // its pool is serial
-	onlySlot bool // it counts as blocking because of a concurrency limit of one
+	batch    []*Job // all jobs of the call, which ends their attempts itself; nil unless it is a batch
+	replaced bool   // the pool has an extra worker
+	released bool   // the node no longer has the task, so the worker counts in Executor.stuck
+	serial   bool   // its pool is serial
+	onlySlot bool   // it counts as blocking because of a concurrency limit of one
+}
+
+func (h *hang) jobs() []*Job {
+	if h.batch != nil {
+		return h.batch
+	}
+	return []*Job{h.job}
 }
 
 // WatchTimeout watches a handler whose ctx ends after timeout. If it hangs, a durable attempt is
@@ -62,38 +75,51 @@ func (x *Executor) WatchTimeout(ctx context.Context, j *Job, timeout time.Durati
 
 // giveUp fails the attempt of a hung handler. What the handler returns later changes nothing.
 func (x *Executor) giveUp(ctx context.Context, j *Job) {
-	v := Classify(ctx, x.Options, j, queuetype.ErrTimeout)
-	if n := x.HungHandlers(j.ID); v.End == Retry && n >= maxHungPerTask {
-		v = Outcome{End: Dead, Err: fmt.Sprintf("%v: %d attempts on node %s ignored their context and still run", queuetype.ErrTimeout, n, x.env.Self)}
-	}
+	v := Classify(ctx, x.Options, j, x.TimedOut(j))
 	x.record(ctx, j, &v)
 	x.Source.End(j, v)
 }
 
+// TimedOut returns the error of an attempt that is given up after its timeout.
+func (x *Executor) TimedOut(j *Job) error {
+	n := x.HungHandlers(j.ID)
+	if n < maxHungPerTask {
+		return queuetype.ErrTimeout
+	}
+	return &OutcomeError{End: Dead, Err: fmt.Errorf("%w: %d attempts on node %s ignored their context and still run", queuetype.ErrTimeout, n, x.env.Self)}
+}
+
 // WatchCancelled watches the handler of a job whose context has just ended while the node keeps the
-// job. A batch may go on for the sake of its other tasks, and is not hung then.
+// job. If it hangs, a durable claim is released as after a timeout, because the task's group and order
+// key wait for that. A batch watches its own handler, which may go on for the sake of its other tasks.
 func (x *Executor) WatchCancelled(j *Job) {
 	time.AfterFunc(x.Options.Lease, func() {
-		x.markHung(false, func(w *worker, running *Job) bool { return running == j && !w.pool.batch })
-		x.watchSlot(j)
+		chosen := func(w *worker, running *Job) bool { return running == j && w.pool.batch == nil }
+		if !x.markHung(false, chosen) || !x.Options.Durable {
+			return
+		}
+		x.env.Go(func() {
+			if x.holdOrderKeys(x.env.Ctx, j) && x.holdOnlySlot(x.env.Ctx, j) {
+				x.markHung(true, chosen)
+				x.Metrics.Ended(recorder.Interrupted, 1)
+				x.Source.End(j, Outcome{End: Snooze})
+			}
+		})
 	})
 }
 
-// BatchHung records that the handler of a batch hangs for another reason than a timeout.
-func (x *Executor) BatchHung(jobs []*Job) {
-	all := make(map[*Job]bool, len(jobs))
-	for _, j := range jobs {
-		all[j] = true
+// holdOrderKeys waits for the rest of orderKeyLeases if one of the hung, cancelled jobs has an order key.
+// It reports false if running has ended.
+func (x *Executor) holdOrderKeys(running context.Context, jobs ...*Job) bool {
+	if slices.ContainsFunc(jobs, func(j *Job) bool { return j.OrderKey != "" }) {
+		for range orderKeyLeases - 1 {
+			select {
+			case <-time.After(x.Options.Lease):
+			case <-running.Done():
+			}
+		}
 	}
-	x.markHung(false, func(_ *worker, running *Job) bool { return all[running] })
-	x.watchSlot(jobs[0])
-}
-
-// watchSlot reports a hung job that keeps its claim, for as long as that blocks other tasks.
-func (x *Executor) watchSlot(j *Job) {
-	if x.Options.Durable && x.HungHandlers(j.ID) > 0 {
-		x.env.Go(func() { x.holdOnlySlot(x.env.Ctx, j) })
-	}
+	return running.Err() == nil
 }
 
 // WatchLost watches the handlers whose claims have just ended with their owner.
@@ -102,10 +128,10 @@ func (x *Executor) WatchLost(owner Owner) {
 }
 
 // markHung replaces the workers that still run one of the chosen jobs, or blocks their pool if it is
-// serial. See hang for released.
-func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) {
+// serial. See hang for released. It reports whether there is such a worker.
+func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (some bool) {
 	if x.closed.Load() {
-		return
+		return false
 	}
 	var found []hang
 	changed := false
@@ -119,14 +145,16 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) {
 		if w.suspect.Store(true); w.current.Load() != j {
 			continue
 		}
-		if w.hang == nil {
-			w.hang = &hang{job: j, serial: w.pool.serial}
+		if some = true; w.hang == nil {
+			w.hang = &hang{job: j, batch: w.hungWith, serial: w.pool.serial}
 			if w.pool.serial {
 				w.pool.countHung(1)
 			} else {
 				w.hang.replaced = w.pool.addExtra()
 			}
-			x.hung[j.ID] = append(x.hung[j.ID], w.hang)
+			for _, j := range w.hang.jobs() {
+				x.hung[j.ID] = append(x.hung[j.ID], w.hang)
+			}
 			found = append(found, *w.hang)
 		}
 		if released && !w.hang.released {
@@ -150,6 +178,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) {
 	if changed || len(found) > 0 {
 		x.Source.Refill()
 	}
+	return some
 }
 
 // addExtra starts one more worker, unless the pool has stopped or is at its limit. Executor.mu is held.
@@ -176,13 +205,14 @@ func (w *worker) retired() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	h := w.hang
-	w.hang = nil
+	w.hang, w.hungWith = nil, nil
 	if w.suspect.Store(false); h == nil {
 		return false
 	}
-	id := h.job.ID
-	if x.hung[id] = without(x.hung[id], h); len(x.hung[id]) == 0 {
-		delete(x.hung, id)
+	for _, j := range h.jobs() {
+		if x.hung[j.ID] = without(x.hung[j.ID], h); len(x.hung[j.ID]) == 0 {
+			delete(x.hung, j.ID)
+		}
 	}
 	if h.released {
 		x.stuck.Add(-1)
@@ -218,7 +248,7 @@ func (x *Executor) givenUp(j *Job) bool {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.ContainsFunc(x.hung[j.ID], func(h *hang) bool { return h.job == j && h.released })
+	return slices.ContainsFunc(x.hung[j.ID], func(h *hang) bool { return h.job == j && h.released && h.batch == nil })
 }
 
 // oldestRunning returns the age of the oldest attempt on this node, including hung ones.

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -36,6 +37,19 @@ func (q *inbox) push(jobs ...*Job) {
 	// Under the lock, so that the count is never below zero, nor above it without a job to take.
 	q.count.Add(int64(len(jobs)))
 	q.in.Unlock()
+}
+
+// unshift puts a job back at the front.
+func (q *inbox) unshift(j *Job) {
+	q.out.Lock()
+	defer q.out.Unlock()
+	if q.taken > 0 {
+		q.taken--
+		q.backlog[q.taken] = j
+	} else {
+		q.backlog = slices.Insert(q.backlog, 0, j)
+	}
+	q.count.Add(1)
 }
 
 // take moves the oldest jobs to buf, and returns how many.

@@ -105,6 +105,7 @@ func (x *Executor) CancelRunning(cancelled func(*Job) bool) {
 	staff := slices.Clone(x.staff)
 	x.mu.Unlock()
 	for _, w := range staff {
+		w.batch.Load().cancelAttempts(cancelled)
 		// The leash first: if the job is a later one then the leash has ended, so that no other task is
 		// hit, and that job is still to ask its source whether it may begin.
 		l := w.leash.Load()

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -22,13 +21,11 @@ const UnboundedDrain = 30 * time.Second
 
 // PoolOptions are those of one Handle call.
 type PoolOptions struct {
-	N       int
-	Drain   time.Duration
-	Batch   bool          // the attempts of several workers share a call of the handler
-	Stopped chan struct{} // if set, it is closed when nothing more may start
-	Serial  bool          // only one call of the handler runs at a time, even if it hangs
-	Gate    *Gate         // for a serial pool with Batch
-	single  bool          // the one worker runs one task
+	N      int
+	Drain  time.Duration
+	Batch  *BatchOptions // nil unless each worker runs batches
+	Serial bool          // only one call of the handler runs at a time, even if it hangs
+	single bool          // the one worker runs one task
 }
 
 // pool is the workers of one Handle call.
@@ -36,21 +33,20 @@ type PoolOptions struct {
 // Its workers stand on the executor beside those of other Handle calls of the queue; they
 // differ only in what they run and when they stop.
 type pool struct {
-	executor *Executor
-	run      func(ctx context.Context, j *Job) *Outcome
-	ctx      context.Context // of the handlers
-	stopping chan struct{}   // closed: nothing more is started
-	denied   chan error      // 1: the node may not work on the queue
-	over     atomic.Bool     // the same, for who looks before every job
-	single   bool            // its worker runs one task
-	batch    bool            // see PoolOptions.Batch
-	size     int             // workers that were asked for
-	extra    int             // workers in place of hung ones; guarded by Executor.mu
-	serial   bool            // see PoolOptions.Serial
-	gate     *Gate           // see PoolOptions.Gate
-	hung     int             // hung workers, if it is serial; guarded by Executor.mu
-	gated    int             // its share of Executor.gated; guarded by Executor.mu
-	work     sync.WaitGroup
+	executor  *Executor
+	run       func(ctx context.Context, j *Job) *Outcome
+	ctx       context.Context // of the handlers
+	stopping  chan struct{}   // closed: nothing more is started
+	denied    chan error      // 1: the node may not work on the queue
+	over      atomic.Bool     // the same, for who looks before every job
+	single    bool            // its worker runs one task
+	batch     *BatchOptions   // see PoolOptions.Batch
+	gathering chan struct{}   // 1: the batch worker that takes jobs
+	size      int             // workers that were asked for
+	extra     int             // workers in place of hung ones; guarded by Executor.mu
+	serial    bool            // see PoolOptions.Serial
+	hung      int             // hung workers, if it is serial; guarded by Executor.mu
+	work      sync.WaitGroup
 }
 
 func (p *pool) stopped() bool { return p.over.Load() }
@@ -65,8 +61,10 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	defer end(nil)
 	handlers, returned := handling.Begin(headroom.ForWork(handlers), e.Draining)
 	defer returned()
-	p := &pool{executor: x, run: run, ctx: handlers, stopping: cmp.Or(w.Stopped, make(chan struct{})), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
-	p.serial, p.gate = w.Serial, w.Gate
+	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
+	if p.serial = w.Serial; w.Batch != nil {
+		p.gathering = make(chan struct{}, 1)
+	}
 	// Counted before anything runs, so that Drain and Close wait for this call.
 	if !e.enter() {
 		return fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
@@ -90,6 +88,10 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	x.mu.Unlock()
 	for _, worker := range crew {
 		p.start(worker)
+	}
+	if w.Batch != nil {
+		x.batchPools.Add(1)
+		defer x.batchPools.Add(-1)
 	}
 	x.Source.Refill()
 
@@ -148,7 +150,6 @@ func (x *Executor) dismiss(p *pool) {
 		}
 	}
 	x.workers.Store(&all)
-	p.countHung(0)
 	x.mu.Unlock()
 	buf := make([]*Job, ringSize)
 	for _, w := range crew { // a worker in its handler does not look at its ring for long
@@ -178,16 +179,20 @@ func (x *Executor) unload() {
 	x.handBack(all)
 }
 
-func (p *pool) start(w *worker) { p.work.Go(w.loop) }
+func (p *pool) start(w *worker) {
+	if p.batch == nil {
+		p.work.Go(w.loop)
+		return
+	}
+	w.weigh(p.batch.Size, 0)
+	p.work.Go(w.batchLoop)
+}
 
 // loop returns when the pool has stopped. A handler may end the goroutine instead, with
 // runtime.Goexit: ended knows that from finished, which is not set then.
 func (w *worker) loop() {
 	defer w.ended()
 	for j := w.next(); j != nil; j = w.next() {
-		if w.pool.gate != nil && w.waitAtGate(j) {
-			continue
-		}
 		ran := w.attempt(w.tie(j), j)
 		w.untie()
 		if w.retired() || ran && w.pool.single {
@@ -270,13 +275,17 @@ func (x *Executor) PostponeRunning(ctx context.Context) (running, postponed int)
 		return limit == 0
 	})
 	for _, w := range staff {
-		j := w.current.Load()
-		if j == nil || w.began.Load() == 0 {
-			continue
+		var jobs []*Job
+		if b := w.batch.Load(); b != nil {
+			jobs = b.abandon()
+		} else if j := w.current.Load(); j != nil && w.began.Load() != 0 {
+			jobs = append(jobs, j)
 		}
-		if running++; mayPostpone() {
-			postponed++
-			x.Source.End(j, Interrupted(x.Options.Lease+x.Options.Lease/10))
+		for _, j := range jobs {
+			if running++; mayPostpone() {
+				postponed++
+				x.Source.End(j, Interrupted(x.Options.Lease+x.Options.Lease/10))
+			}
 		}
 	}
 	return running, postponed

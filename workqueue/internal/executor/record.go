@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/clatter-go/clatter/internal/deathlog"
 	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -27,7 +28,10 @@ func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
 		return
 	case v.End == Dead && errors.Is(context.Cause(ctx), queuetype.ErrDraining), v.End == Dead && !interrupted(ctx):
 		outcome = recorder.Dead
-		x.dead.tell(x.env, x.Name, j, "a task is dead", v.Err)
+		if x.deaths.Add(deathlog.Death{Queue: x.Name, Task: string(j.ID), Attempt: int(j.Attempt), Cause: "handler", Err: v.Err}) {
+			x.deaths.Flush(x.env.Log) // before anybody has the result
+			x.keepLoggingDeaths()
+		}
 	case interrupted(ctx):
 		outcome = recorder.Interrupted
 	case v.End == Discard:
@@ -40,6 +44,17 @@ func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
 		x.overloaded.tell(x.env, x.Name, j, "a handler was refused at a limit; the task will be retried, and the attempt does not count", v.Err, "retry_in", v.Delay)
 	}
 	x.Metrics.Ended(outcome, 1)
+}
+
+// LogDeath logs a dead task in the background, so a caller may hold a lock. cause is a fixed text.
+func (x *Executor) LogDeath(id queuetype.TaskID, attempt int, cause, err string) {
+	if x.deaths.Add(deathlog.Death{Queue: x.Name, Task: string(id), Attempt: attempt, Cause: cause, Err: err}) {
+		x.keepLoggingDeaths()
+	}
+}
+
+func (x *Executor) keepLoggingDeaths() {
+	x.env.Go(func() { x.deaths.Run(x.env.Ctx, x.env.Log) })
 }
 
 // interrupted reports whether an attempt was stopped from outside: by a drain, a cancellation or the

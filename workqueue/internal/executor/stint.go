@@ -22,7 +22,7 @@ const stintTime = 50 * time.Microsecond
 // pace is how many attempts make a stint, and so how many jobs are worth taking at once.
 func (w *worker) pace() int {
 	mean := w.executor.ServiceTime.Load()
-	if mean == 0 || w.pool.single {
+	if mean == 0 || w.pool.single || w.pool.batch != nil {
 		return 1
 	}
 	return int(max(1, min(int64(stintTime)/mean, refill)))

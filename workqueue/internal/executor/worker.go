@@ -3,6 +3,7 @@ package executor
 import (
 	"math/rand/v2"
 	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/deque"
 )
@@ -13,7 +14,7 @@ const (
 	rounds   = 32         // of taking from the inbox, in one of which a worker steals first
 )
 
-// worker runs one job at a time.
+// worker runs one job at a time, or one batch.
 type worker struct {
 	executor *Executor
 	pool     *pool
@@ -31,6 +32,13 @@ type worker struct {
 	began    atomic.Int64          // the stint, Unix ns; 0 while there is none
 	suspect  atomic.Bool           // hang may be set
 	hang     *hang                 // nil unless its handler is hung; guarded by Executor.mu
+
+	// Of a batch worker.
+	batch           atomic.Pointer[Batch] // that it runs
+	hungWith        []*Job                // of the call that hangs; guarded by Executor.mu
+	due             <-chan time.Time      // of the batch that it fills
+	overdue         bool                  // due has fired
+	extraRoom, held int                   // see weigh
 }
 
 func newWorker(p *pool) *worker {
@@ -38,7 +46,7 @@ func newWorker(p *pool) *worker {
 	return &worker{executor: p.executor, pool: p, ring: deque.New[*Job](ringSize, refill), wakeup: make(chan struct{}, 1)}
 }
 
-// next returns the job to run, or nil when the pool stops.
+// next returns the job to run, or nil when the pool stops or the worker's batch is due.
 func (w *worker) next() *Job {
 	j, ok := w.ring.Shift()
 	if w.ring.Len() == 0 {
@@ -69,11 +77,11 @@ func (w *worker) stock(some bool) {
 	w.stocked = some
 }
 
-// find waits for a job from elsewhere than the own ring; nil when the pool stops.
+// find waits for a job from elsewhere than the own ring; nil as for next.
 func (w *worker) find() (j *Job) {
 	x := w.executor
 	looking := false
-	for !w.pool.stopped() {
+	for !w.pool.stopped() && !w.overdue {
 		if j = w.take(); j == nil && looking {
 			j = w.steal()
 		}
@@ -118,14 +126,16 @@ func (w *worker) park(looking bool) bool {
 	case <-w.wakeup:
 		return true
 	case <-w.pool.stopping:
-		if x.unpark(w) {
-			return false
-		}
-		// Who took us off the list is about to send: not taking it would leave a token for a worker
-		// that is gone.
-		<-w.wakeup // on its way
-		return true
+	case <-w.due:
+		w.overdue = true
 	}
+	if x.unpark(w) {
+		return false
+	}
+	// Who took us off the list is about to send: not taking it would leave a token for a worker
+	// that is gone.
+	<-w.wakeup // on its way
+	return true
 }
 
 // take takes jobs from the inbox, or now and then from a ring, and returns the oldest.

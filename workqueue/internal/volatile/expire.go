@@ -9,6 +9,7 @@ import (
 
 // lapse ends a task whose deadline has passed before its next attempt. The shard is locked.
 func (v *Queue) lapse(sh *shard, r *record) {
+	v.LogDeath(r.job.ID, int(r.job.Attempt)-1, "deadline", textDeadline)
 	v.finish(sh, r, isDead, queuetype.Result{State: "dead", Err: textDeadline, Attempts: int(r.job.Attempt) - 1})
 }
 

@@ -278,6 +278,7 @@ func (v *Queue) blame(sh *shard, r *record, peer string, crashed, alone bool) *e
 	lost := queuetype.Result{State: "dead", Err: "its worker was lost", Attempts: int(r.job.Attempt), Node: peer}
 	if v.Options.AtMostOnce {
 		lost.Err += ": it may have run, and is not to run twice"
+		v.LogDeath(r.job.ID, lost.Attempts, "lost workers", lost.Err)
 		v.finish(sh, r, isDead, lost)
 		return nil
 	}
@@ -287,6 +288,7 @@ func (v *Queue) blame(sh *shard, r *record, peer string, crashed, alone bool) *e
 	}
 	r.lost = r.lost || crashed
 	if r.crashes >= maxCrashes {
+		v.LogDeath(r.job.ID, lost.Attempts, "lost workers", lost.Err)
 		v.finish(sh, r, isDead, lost)
 		return nil
 	}

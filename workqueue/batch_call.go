@@ -1,0 +1,170 @@
+package workqueue
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+// member is an attempt in a call of a batch handler.
+type member[T any] struct {
+	task    BatchTask[T] // with a copy of the attempt's Task, which a hung handler may go on changing
+	job     *executor.Job
+	ctx     context.Context // of the attempt
+	timeout time.Duration
+	order   int
+	taken   atomic.Bool // by a call, or back by its attempt
+
+	settled bool          // belongs to the batch's worker
+	done    chan struct{} // closed when the verdict is final
+	verdict
+}
+
+// verdict is what a handler has said about one task.
+type verdict struct {
+	outcome            error
+	decided            bool // SetOutcome was called
+	late               bool // after the batch's context had ended
+	result, checkpoint []byte
+}
+
+func newMember[T any](ctx context.Context, t *Task[T], timeout time.Duration) *member[T] {
+	own := *t
+	own.mu = new(sync.Mutex)
+	return &member[T]{task: BatchTask[T]{Task: &own}, job: t.job, ctx: ctx, timeout: timeout, done: make(chan struct{})}
+}
+
+// batchCall is one call of a batch handler.
+type batchCall[T any] struct {
+	executor *executor.Executor
+	members  []*member[T]
+	ctx      context.Context // as [BatchHandler] describes it, with the values of the first task's
+	timeout  time.Duration   // the shortest among the members; 0 is none
+	began    time.Time
+	release  func()
+}
+
+// newBatchCall also sets the context of each task.
+func newBatchCall[T any](x *executor.Executor, members []*member[T]) *batchCall[T] {
+	c := &batchCall[T]{executor: x, members: members, began: time.Now()}
+	for _, m := range members {
+		if m.timeout > 0 && (c.timeout == 0 || m.timeout < c.timeout) {
+			c.timeout = m.timeout
+		}
+	}
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(members[0].ctx))
+	c.ctx, c.release = ctx, func() { cancel(nil) }
+	if c.timeout > 0 {
+		limited, stop := context.WithTimeoutCause(ctx, c.timeout, ErrTimeout)
+		c.ctx, c.release = limited, func() { stop(); cancel(nil) }
+	}
+	var cancelled atomic.Int64
+	ends := make([]context.CancelCauseFunc, len(members))
+	for i, m := range members {
+		m.task.ctx, ends[i] = context.WithCancelCause(m.ctx)
+		m.task.batch = c.ctx
+		context.AfterFunc(m.ctx, func() {
+			if cause := context.Cause(m.ctx); !errors.Is(cause, ErrCancelled) || cancelled.Add(1) == int64(len(members)) {
+				cancel(cause)
+			}
+		})
+	}
+	context.AfterFunc(c.ctx, func() {
+		for _, end := range ends {
+			end(context.Cause(c.ctx))
+		}
+	})
+	return c
+}
+
+// hangs waits until running ends, or the handler counts as hung: one Lease after its context has ended.
+// A handler that ignores a drain is hung only after its timeout, as with single tasks, but the outcomes
+// that it has set apply.
+func (c *batchCall[T]) hangs(running context.Context) bool {
+	lease := c.executor.Options.Lease
+	select {
+	case <-running.Done():
+		return false
+	case <-c.ctx.Done():
+	}
+	if !outlasts(running, lease) {
+		return false
+	}
+	if !errors.Is(context.Cause(c.ctx), ErrDraining) {
+		return true
+	}
+	c.settleDecided()
+	return c.timeout > 0 && outlasts(running, time.Until(c.began.Add(c.timeout).Add(lease)))
+}
+
+// outlasts waits until ctx ends, for d at most, and reports whether it has not.
+func outlasts(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// giveUp ends the attempts of a hung call as if the handler had returned the cause of its context's end.
+// Where single attempts would wait for their handler, so do the tasks without an outcome.
+func (c *batchCall[T]) giveUp(running context.Context, b *executor.Batch) {
+	jobs := make([]*executor.Job, len(c.members))
+	for i, m := range c.members {
+		jobs[i] = m.job
+	}
+	cause := context.Cause(c.ctx)
+	lost := c.executor.Options.Durable && slices.ContainsFunc(jobs, func(j *executor.Job) bool { return durable.ClaimContext(j).Err() != nil })
+	if !b.Hung(running, jobs, cause, lost) {
+		if !c.executor.Options.Durable {
+			c.settleDecided()
+		}
+		return
+	}
+	c.settle(func(m *member[T]) error {
+		if errors.Is(cause, ErrTimeout) {
+			return c.executor.TimedOut(m.job)
+		}
+		return cause
+	})
+}
+
+// settleDecided ends the attempts for which the handler has set an outcome.
+func (c *batchCall[T]) settleDecided() { c.settle(nil) }
+
+// settle ends the attempts that are left. otherwise gives the error of a task without an outcome; if it
+// is nil, such tasks go on. All are judged before any is told, because the end of an attempt ends the
+// context of the call.
+func (c *batchCall[T]) settle(otherwise func(m *member[T]) error) {
+	var ended []*member[T]
+	for _, m := range c.members {
+		said := m.task.said()
+		if m.settled || !said.decided && otherwise == nil {
+			continue
+		}
+		if !said.decided {
+			said.outcome = otherwise(m)
+		}
+		if said.outcome != nil && (!said.decided || said.late) && !c.executor.Options.AtMostOnce && c.stoppedByOther(m) {
+			said.outcome = errHandedBack
+		}
+		m.settled, m.verdict, ended = true, said, append(ended, m)
+	}
+	for _, m := range ended {
+		close(m.done)
+	}
+}
+
+// stoppedByOther reports whether the context of the call has ended because of another task.
+func (c *batchCall[T]) stoppedByOther(m *member[T]) bool {
+	if errors.Is(context.Cause(c.ctx), ErrTimeout) {
+		return m.timeout != c.timeout
+	}
+	return c.ctx.Err() != nil && m.ctx.Err() == nil
+}

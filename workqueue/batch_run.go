@@ -1,0 +1,165 @@
+package workqueue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+// batcher runs the batches of one HandleBatch call. The executor forms a batch and starts its attempts.
+// Each passes through its hooks and middleware to join, where they meet for one call of the handler.
+type batcher[T any] struct {
+	queue   *Queue[T]
+	handler BatchHandler[T]
+	wait    time.Duration
+
+	mu    sync.Mutex // guards seats
+	seats map[*executor.Job]*seat[T]
+}
+
+// meeting is where the attempts of one batch wait for the handler.
+type meeting[T any] struct {
+	arrivals chan *member[T]
+	hung     chan struct{} // closed when a call hangs; no other follows
+}
+
+// seat is the place of a job in a running batch.
+type seat[T any] struct {
+	*meeting[T]
+	order  int
+	member *member[T] // the last that has joined; guarded by batcher.mu
+}
+
+// join is the innermost handler of an attempt. It returns the task's outcome in the batch.
+func (c *batcher[T]) join(ctx context.Context, t *Task[T]) error {
+	m := newMember(ctx, t, t.job.EffectiveLimits(&c.queue.executor.Options).Timeout)
+	c.mu.Lock()
+	s := c.seats[t.job]
+	if s != nil {
+		s.member, m.order = m, s.order
+	}
+	c.mu.Unlock()
+	if s == nil { // a middleware has called on after its attempt had ended
+		return errHandedBack
+	}
+	for arrivals := s.arrivals; ; arrivals = nil {
+		select {
+		case arrivals <- m:
+			continue
+		case <-m.done:
+		case <-ctx.Done():
+		case <-s.hung:
+		}
+		if m.taken.Swap(true) {
+			<-m.done
+			t.result, t.checkpoint = m.result, m.checkpoint
+			return m.outcome
+		}
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a middleware's deadline would pass again and again
+			return context.Cause(ctx)
+		}
+		return errHandedBack
+	}
+}
+
+// run runs one batch. That is one call of the handler, unless a middleware repeats some attempts, or
+// delays them for longer than Batch.Wait.
+func (c *batcher[T]) run(b *executor.Batch) {
+	jobs := b.Jobs()
+	at := &meeting[T]{arrivals: make(chan *member[T]), hung: make(chan struct{})}
+	defer c.seat(jobs, at)()
+	ended := make(chan struct{}, len(jobs))
+	b.Start(func() { ended <- struct{}{} }, c.succeeded)
+
+	var waiting []*member[T]
+	var due <-chan time.Time
+	for open, arrivals := len(jobs), at.arrivals; open > 0; {
+		overdue := false
+		select {
+		case m := <-arrivals:
+			if waiting = append(waiting, m); due == nil {
+				due = time.After(max(c.wait, leastMeeting))
+			}
+		case <-ended:
+			open--
+		case <-due:
+			overdue = true
+		}
+		if len(waiting) == 0 || len(waiting) < open && !overdue {
+			continue
+		}
+		slices.SortFunc(waiting, func(a, b *member[T]) int { return cmp.Compare(a.order, b.order) })
+		if hung := c.call(b, waiting, at); hung {
+			arrivals = nil
+		}
+		waiting, due = nil, nil
+	}
+}
+
+// leastMeeting keeps a short Batch.Wait from splitting a batch whose goroutines wait for a processor.
+const leastMeeting = 100 * time.Millisecond
+
+// seat lets the jobs of a batch join until the returned function is called.
+func (c *batcher[T]) seat(jobs []*executor.Job, at *meeting[T]) (unseat func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	seats := make([]seat[T], len(jobs))
+	for i, j := range jobs {
+		seats[i] = seat[T]{meeting: at, order: i}
+		c.seats[j] = &seats[i]
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for i, j := range jobs {
+			if c.seats[j] == &seats[i] {
+				delete(c.seats, j)
+			}
+		}
+	}
+}
+
+// succeeded reports whether the handler has declared a task done.
+func (c *batcher[T]) succeeded(j *executor.Job) (result []byte, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.seats[j]
+	if s == nil || s.member == nil {
+		return nil, false
+	}
+	said := s.member.task.said()
+	return said.result, said.decided && said.outcome == nil
+}
+
+// call calls the handler and gives each task its outcome. It returns when the handler has, and reports
+// whether that hung.
+func (c *batcher[T]) call(b *executor.Batch, members []*member[T], at *meeting[T]) (hung bool) {
+	members = slices.DeleteFunc(members, func(m *member[T]) bool { return m.ctx.Err() != nil || m.taken.Swap(true) })
+	if len(members) == 0 {
+		return false
+	}
+	call := newBatchCall(c.queue.executor, members)
+	defer call.release()
+	tasks := make([]*BatchTask[T], len(members))
+	for i, m := range members {
+		tasks[i] = &m.task
+	}
+	running, returned := context.WithCancel(context.Background())
+	err := executor.ErrGoexit
+	go func() {
+		defer returned()
+		err = c.queue.call(call.ctx, func(ctx context.Context, _ *Task[T]) error { return c.handler(ctx, tasks) }, tasks[0].Task)
+	}()
+	if hung = call.hangs(running); hung {
+		close(at.hung)
+		call.giveUp(running, b)
+	}
+	<-running.Done()
+	call.settle(func(*member[T]) error { return err })
+	return hung
+}

@@ -1,0 +1,191 @@
+package workqueue
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+func useNewestRules(w *world) {
+	w.set(func() {
+		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Newest})})
+	})
+}
+
+func TestANodeWithASlowBatchLeavesLaterTasksToOthers(t *testing.T) {
+	t.Parallel()
+	bubble(t, 2, func(t *testing.T, _ *world, nodes []*node) {
+		release, b := make(chan struct{}), Batch{Size: 50, Wait: time.Second}
+		q, stop := serveBatches(t, nodes[0], Config{}, b, Workers{}, func(context.Context, []*BatchTask[load]) error { <-release; return nil })
+		defer stop()
+		defer close(release)
+		submitAll(t, q, 40)
+		pass(2 * time.Second)
+		submitAll(t, q, 30)
+		stats, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, []int{40, 30}, []int{stats.Running, stats.Ready})
+	})
+}
+
+func TestAHungBatchKeepsTheOutcomesThatItHasSet(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
+		release, cfg := make(chan struct{}), Config{Mode: mode, MaxAttempts: 1, Timeout: time.Second}
+		q, stop := serveBatches(t, nodes[0], cfg, Batch{}, Workers{}, func(_ context.Context, tasks []*BatchTask[load]) error {
+			if len(tasks) > 1 {
+				tasks[0].SetOutcome(tasks[0].SetResult("receipt"))
+				tasks[1].SetOutcome(Discard(errors.New("spam")))
+				<-release
+				tasks[0].SetOutcome(tasks[0].SetResult("too late"))
+			}
+			return nil
+		})
+		defer stop()
+		defer close(release)
+		sent, spam, hung, patient := submitLoad(t, q, 0), submitLoad(t, q, 0), submitLoad(t, q, 0), submitLoad(t, q, 0, Timeout(time.Hour))
+		requireSettled(t, q, time.Minute, 2)
+		require.Contains(t, string(requireEnd(t, q, sent, "done", 1).Value), "receipt")
+		requireEnd(t, q, spam, "discarded", 1)
+		if mode == Durable {
+			requireEnd(t, q, hung, "dead", 1)
+			requireEnd(t, q, patient, "done", 1)
+		}
+	})
+}
+
+// requireSettled lets d pass, and requires that at least n tasks have succeeded by then.
+func requireSettled(t *testing.T, q *Queue[load], d time.Duration, n int) {
+	t.Helper()
+	pass(d)
+	stats, err := q.Stats(t.Context())
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, stats.Succeeded, n)
+}
+
+func TestTasksThatHaveLostTwoWorkersDoNotWaitForABatch(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, func(t *testing.T, _ *world, nodes []*node) {
+		q, err := Open[load](nodes[2], "jobs", Config{})
+		require.NoError(t, err)
+		submitAll(t, q, 20)
+		b := Batch{Size: 20, Wait: time.Hour}
+		for _, n := range nodes[:2] {
+			doomed, err := Open[load](n, "jobs", Config{})
+			require.NoError(t, err)
+			go doomed.HandleBatch(t.Context(), func(ctx context.Context, _ []*BatchTask[load]) error { <-ctx.Done(); return ctx.Err() }, b, Workers{}) //nolint:errcheck // it ends with its node
+			pass(time.Second)
+			n.kill()
+			pass(15 * time.Second)
+		}
+		_, stop := serveBatches(t, nodes[2], Config{}, b, Workers{}, func(context.Context, []*BatchTask[load]) error { return nil })
+		defer stop()
+		requireSettled(t, q, time.Minute, 20)
+	})
+}
+
+func TestABatchStartsBeforeTheDeadlineOfItsTasks(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		useNewestRules(w)
+		var calls atomic.Int32
+		q, stop := serveBatches(t, nodes[0], Config{Mode: mode}, Batch{Wait: time.Hour}, Workers{}, func(context.Context, []*BatchTask[load]) error { calls.Add(1); return nil })
+		defer stop()
+		submitLoad(t, q, 0)
+		submitLoad(t, q, 0, ExpireAfter(5*time.Second))
+		pass(time.Second)
+		submitLoad(t, q, 0)
+		requireSettled(t, q, 4*time.Second, 3)
+		require.EqualValues(t, 1, calls.Load())
+	})
+}
+
+func TestMiddlewareMaySkipRepeatOrSerializeTheAttemptsOfABatch(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
+		var attempts atomic.Int32
+		two := make(chan struct{}, 2)
+		use := func(next Run) Run {
+			return func(ctx context.Context, info TaskInfo) error {
+				if attempts.Add(1) == 1 {
+					return nil
+				}
+				two <- struct{}{}
+				defer func() { <-two }()
+				return errors.Join(next(ctx, info), next(ctx, info))
+			}
+		}
+		var mu sync.Mutex
+		var seen []int
+		q, stop := serveBatches(t, nodes[0], Config{Mode: mode}, Batch{}, Workers{Use: []Middleware{use}}, func(_ context.Context, tasks []*BatchTask[load]) error {
+			mu.Lock()
+			defer mu.Unlock()
+			seen = append(seen, len(tasks))
+			return nil
+		})
+		defer stop()
+		for _, id := range submitAll(t, q, 5) {
+			requireEnd(t, q, id, "done", 1)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		require.Equal(t, slices.Repeat([]int{2}, 4), seen)
+	})
+}
+
+func TestAGroupEndsWhenItsHungMemberIsCancelled(t *testing.T) {
+	t.Parallel()
+	for _, opts := range [][]TaskOption{nil, {OrderKey("k")}} {
+		for _, batches := range []bool{false, true} {
+			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+				useNewestRules(w)
+				release := make(chan struct{})
+				run := func(task *Task[load]) error {
+					if task.Payload.N == 1 {
+						<-release
+					}
+					return nil
+				}
+				var q *Queue[load]
+				var stop func()
+				if batches {
+					q, stop = serveBatches(t, nodes[0], Config{}, Batch{}, Workers{}, func(_ context.Context, tasks []*BatchTask[load]) error { return run(tasks[0].Task) })
+				} else {
+					var qs []*Queue[load]
+					qs, stop = serve(t, nodes, Config{}, 2, func(string) Handler[load] {
+						return func(_ context.Context, task *Task[load]) error { return run(task) }
+					})
+					q = qs[0]
+				}
+				defer stop()
+				defer close(release)
+				g, err := q.OpenGroup(t.Context(), load{})
+				require.NoError(t, err)
+				id := submitLoad(t, q, 1, append(slices.Clip(opts), InGroup(g))...)
+				require.NoError(t, q.CloseGroup(t.Context(), g.ID))
+				pass(time.Second)
+				require.NoError(t, q.Cancel(t.Context(), id, "hung"))
+				requireSettled(t, q, 70*time.Second, 1)
+			})
+		}
+	}
+}
+
+func TestAHandlerCanBeTestedWithAHandmadeTask(t *testing.T) {
+	t.Parallel()
+	task := &BatchTask[load]{Task: &Task[load]{}}
+	resumed, err := task.Resume(new(int))
+	require.False(t, resumed)
+	require.NoError(t, errors.Join(err, task.Checkpoint(1), task.SetResult(1), task.Context().Err()))
+	task.SetProgress(TaskProgress{})
+	task.SetOutcome(nil)
+}
