@@ -60,7 +60,8 @@ type Config struct {
 	// Addr is where this node serves requests for its shards: "host:port", ":port" for the node's own
 	// IP address, or "https://host:port". [Group.Handler] needs it.
 	Addr string
-	// Transport forwards the requests of [Group.Handler]. The default uses no proxy.
+	// Transport forwards the requests of [Group.Handler]. The default uses no proxy, and speaks HTTP/2
+	// without TLS if the client and the owner do.
 	Transport http.RoundTripper
 }
 

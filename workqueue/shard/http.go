@@ -3,15 +3,10 @@ package shard
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/http/httputil"
 	"net/url"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -28,15 +23,16 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 //
 // A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner.
 // The status is 400 for an empty key, 404 if the cluster has no such shard, 503 if no owner has handled the request,
-// and 502 if forwarding failed, in which case the owner may have handled it. A forwarded request
-// is cancelled 5 s after its node has left the group or lost its lease.
+// and 502 if forwarding failed or the request was interrupted, in which case the owner may have handled it.
+// A forwarded request is cancelled 5 s after its node has left the group or lost its lease.
+//
+// A request is interrupted if the function's context ends before next has returned. 250 ms later its reads
+// and writes fail, and a hijacked connection is closed. Its response is delivered only if the status is 204
+// or at least 300, or if it has a Content-Length. Otherwise the client gets 502, or a broken connection.
 func (g *Group) Handler(key func(*http.Request) string, next http.Handler) http.Handler {
 	h := &router{group: g, key: key, next: next, transport: g.cfg.Transport}
 	if h.transport == nil {
-		h.transport = &http.Transport{
-			DialContext: (&net.Dialer{Timeout: ownerWait}).DialContext, TLSHandshakeTimeout: ownerWait, ForceAttemptHTTP2: true,
-			MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second, DisableCompression: true,
-		}
+		h.transport = newDefaultTransport()
 	}
 	return h
 }
@@ -51,6 +47,10 @@ type router struct {
 func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.key == nil || h.next == nil {
 		http.Error(w, "an argument of the shard group's Handler is nil", http.StatusInternalServerError)
+		return
+	}
+	if r.Method == "PRI" { // see defaultTransport.probe
+		http.Error(w, "this server does not accept HTTP/2 without TLS", http.StatusHTTPVersionNotSupported)
 		return
 	}
 	key := h.key(r)
@@ -125,60 +125,6 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 	}
 }
 
-func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination) {
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	ctx, cancel := context.WithCancelCause(r.Context())
-	defer cancel(nil)
-	watcher.Go(func() {
-		h.awaitDeparture(ctx, to)
-		if sleep(ctx, ownerWait) { // its last response may still be in transit
-			cancel(noMember(to.node))
-		}
-	})
-	var connected atomic.Bool // a transport may dial again after it has sent the request
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	proxy := httputil.ReverseProxy{
-		Transport: h.transport,
-		ErrorLog:  slog.NewLogLogger(h.group.log.Handler(), slog.LevelDebug),
-		Rewrite: func(p *httputil.ProxyRequest) {
-			// The owner routes the request from the top, so undo http.StripPrefix and the like.
-			if original, err := url.ParseRequestURI(r.RequestURI); err == nil {
-				p.Out.URL = original
-			}
-			p.Out.URL.Scheme, p.Out.URL.Host = to.remote.Scheme, to.remote.Host
-			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"]
-			p.SetXForwarded()
-			for _, name := range []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-				if values := r.Header[name]; values != nil {
-					p.Out.Header[name] = values
-				}
-			}
-			p.Out.Header.Set(forwardedHeader, strconv.FormatUint(uint64(to.rev), 10))
-		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			h.group.warn("cannot forward a request to the owner of its shard", err)
-			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && !connected.Load() {
-				unavailable(w)
-				return
-			}
-			http.Error(w, "the owner of the shard did not answer", http.StatusBadGateway)
-		},
-	}
-	proxy.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(ctx, trace)))
-}
-
-// awaitDeparture returns when the node is no longer a member, or ctx ends. A frozen process keeps its
-// connections open, so the transport would wait forever.
-func (h *router) awaitDeparture(ctx context.Context, to destination) {
-	for {
-		s := h.group.view()
-		if m := s.members[to.node]; m == nil || m.joined != to.joined || !await(ctx, s.replaced) {
-			return
-		}
-	}
-}
-
 func (w *worker) callOf(shard string) *call {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -190,13 +136,20 @@ func (w *worker) callOf(shard string) *call {
 
 // call is one call of a shard's function, with the requests that are served during it.
 type call struct {
-	ctx   context.Context
-	shard *Shard
-	idle  chan struct{} // closed when the call is closed and has no requests
+	ctx    context.Context
+	cutOff context.Context // ends interruptWait after ctx
+	shard  *Shard
+	idle   chan struct{} // closed when the call is closed and has no requests
 
 	mu       sync.Mutex
 	closed   bool
 	requests int
+}
+
+func newCall(ctx context.Context, s *Shard) *call {
+	cutOff, cut := context.WithCancel(context.Background())
+	context.AfterFunc(ctx, func() { time.AfterFunc(interruptWait, cut) })
+	return &call{ctx: ctx, cutOff: cutOff, shard: s, idle: make(chan struct{})}
 }
 
 // admit reports whether a request may be served. If so, serve must follow.
@@ -213,17 +166,18 @@ func (c *call) admit() bool {
 }
 
 func (c *call) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
-	defer func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.requests--; c.closed && c.requests == 0 {
-			close(c.idle)
-		}
-	}()
 	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), shardKey{}, c.shard))
 	defer cancel(nil)
 	defer context.AfterFunc(c.ctx, func() { cancel(context.Cause(c.ctx)) })()
-	next.ServeHTTP(w, r.WithContext(ctx))
+	serveExchange(c, w, r.WithContext(ctx), next, c.release)
+}
+
+func (c *call) release() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.requests--; c.closed && c.requests == 0 {
+		close(c.idle)
+	}
 }
 
 // close admits no more requests, and returns c.idle.

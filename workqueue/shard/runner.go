@@ -139,7 +139,7 @@ func (r *runner) freePlace() {
 func (r *runner) invoke(ctx context.Context, s *Shard) error {
 	ctx, cancel := context.WithCancel(context.WithValue(ctx, shardKey{}, s))
 	defer cancel()
-	c := &call{ctx: ctx, shard: s, idle: make(chan struct{})}
+	c := newCall(ctx, s)
 	result := make(chan error, 1)
 	r.call.Store(c)
 	defer r.call.Store(nil)

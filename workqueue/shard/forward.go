@@ -1,0 +1,137 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"sync"
+	"sync/atomic"
+)
+
+// forward sends a request to the owner of its shard. Both bodies are streamed, at the same time.
+func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination) {
+	control, body := http.NewResponseController(w), &forwardedBody{ReadCloser: r.Body}
+	body.pending.Store(r.Body != nil && r.ContentLength != 0)
+	// An HTTP/1 server would discard parts of the body once the response begins. Closing the connection
+	// prevents that also behind a middleware that hides EnableFullDuplex.
+	keepBody := func(header http.Header) {
+		if body.pending.Load() {
+			_ = control.EnableFullDuplex()
+			closeAfterResponse(header, r)
+		}
+	}
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancelCause(r.Context())
+	defer cancel(nil)
+	watcher.Go(func() {
+		h.awaitDeparture(ctx, to)
+		if sleep(ctx, ownerWait) { // its last response may still be in transit
+			if cancel(noMember(to.node)); body.pending.Load() {
+				_ = control.SetReadDeadline(expired) // the transport waits for its read of the body
+			}
+		}
+	})
+	var connected atomic.Bool // a transport may dial again after it has sent the request
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	proxy := httputil.ReverseProxy{
+		Transport: h.transport,
+		ModifyResponse: func(res *http.Response) error {
+			if res.StatusCode != http.StatusSwitchingProtocols {
+				keepBody(res.Header)
+				res.Body = &flushingBody{ReadCloser: res.Body, client: control, due: res.ContentLength < 0}
+				res.ContentLength = 0 // otherwise the proxy flushes too; the header stays
+			}
+			return nil
+		},
+		ErrorLog: slog.NewLogLogger(h.group.log.Handler(), slog.LevelDebug),
+		Rewrite: func(p *httputil.ProxyRequest) {
+			// The owner routes the request from the top, so undo http.StripPrefix and the like.
+			if original, err := url.ParseRequestURI(r.RequestURI); err == nil {
+				p.Out.URL = original
+			}
+			p.Out.URL.Scheme, p.Out.URL.Host = to.remote.Scheme, to.remote.Host
+			if len(r.Trailer) > 0 && p.Out.Body != nil { // the server fills them in at the end of the body
+				p.Out.Trailer, p.Out.ContentLength = r.Trailer, -1
+			}
+			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"]
+			p.SetXForwarded()
+			for _, name := range []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+				if values := r.Header[name]; values != nil {
+					p.Out.Header[name] = values
+				}
+			}
+			p.Out.Header.Set(forwardedHeader, strconv.FormatUint(uint64(to.rev), 10))
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			h.group.warn("cannot forward a request to the owner of its shard", err)
+			keepBody(w.Header())
+			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && !connected.Load() {
+				unavailable(w)
+				return
+			}
+			http.Error(w, "the owner of the shard did not answer", http.StatusBadGateway)
+		},
+	}
+	out := r.WithContext(httptrace.WithClientTrace(ctx, trace))
+	if body.pending.Load() {
+		out.Body = body
+	}
+	// The proxy aborts an incomplete response by a panic, which a middleware might turn into a regular end.
+	aborted := true
+	defer func() {
+		if aborted {
+			breakConnection(w)
+		}
+	}()
+	proxy.ServeHTTP(w, out)
+	aborted = false
+}
+
+// awaitDeparture returns when the node is no longer a member, or ctx ends. A frozen process keeps its
+// connections open, so the transport would wait forever.
+func (h *router) awaitDeparture(ctx context.Context, to destination) {
+	for {
+		s := h.group.view()
+		if m := s.members[to.node]; m == nil || m.joined != to.joined || !await(ctx, s.replaced) {
+			return
+		}
+	}
+}
+
+// forwardedBody tells whether the client has sent all of a request.
+type forwardedBody struct {
+	io.ReadCloser
+	pending atomic.Bool
+}
+
+func (b *forwardedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if errors.Is(err, io.EOF) {
+		b.pending.Store(false)
+	}
+	return n, err
+}
+
+// flushingBody is the body of an owner's response. It passes on what it has read before it waits for more.
+// The proxy would do that only for a response of unknown length.
+type flushingBody struct {
+	io.ReadCloser
+	client *http.ResponseController
+	due    bool
+}
+
+func (b *flushingBody) Read(p []byte) (int, error) {
+	if b.due {
+		_ = b.client.Flush() // the next write fails too
+	}
+	b.due = true
+	return b.ReadCloser.Read(p)
+}
