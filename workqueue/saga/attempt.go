@@ -75,7 +75,11 @@ func (step Step[T]) await(r *record, state T, now time.Time) move {
 				r.giveUp(&failure{kind: permanent, text: clip("Until "+err.Error(), maxText)})
 				return move{changed: true}
 			}
+			if at, early := p.Arrived[step.Name]; early && reached(p.Due, time.Unix(0, at)) {
+				delete(p.Signals, step.Name)
+			}
 		}
+		delete(p.Arrived, step.Name)
 	}
 	switch _, signaled := p.Signals[step.Name]; {
 	case signaled:
@@ -84,7 +88,7 @@ func (step Step[T]) await(r *record, state T, now time.Time) move {
 	case p.Due.IsZero() && step.Signal != NoSignal:
 		return move{changed: begins, pause: maxPause}
 	case step.Signal == SignalRequired:
-		r.giveUp(&failure{kind: permanent, text: "no signal arrived in time"})
+		r.giveUp(&failure{kind: permanent, text: noSignalInTime})
 		return move{changed: true}
 	}
 	p.Stage = afterWait
@@ -127,7 +131,7 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 func (s *Saga[T]) apply(r *record, o *outcome) move {
 	step, f, now := s.steps[r.step()], o.failure, time.Now()
 	m := move{changed: true, called: o}
-	s.noteUndo(r)
+	s.noteUndo(r, r.At)
 	switch {
 	case f == nil:
 		r.State = o.state
@@ -149,25 +153,25 @@ func (s *Saga[T]) apply(r *record, o *outcome) move {
 	return m
 }
 
-// noteUndo records that the step which this worker has called has an Undo.
-func (s *Saga[T]) noteUndo(r *record) {
-	if s.steps[r.step()].Undo != nil {
-		r.Undos |= 1 << r.At
+// noteUndo records that step i, which this worker has called, has an Undo.
+func (s *Saga[T]) noteUndo(r *record, i int) {
+	if s.steps[r.Steps[i]].Undo != nil {
+		r.Undos |= 1 << i
 	}
 }
 
-// reapply applies an outcome to a record that a signal or an abort has changed during the call. It
-// does nothing if an operator has skipped the call, or if a worker has committed it.
+// reapply applies an outcome to a record that a control has changed during the call. After an abort or a
+// skip, it keeps only the state of a call that has succeeded. It does nothing if a worker has committed the call.
 func (s *Saga[T]) reapply(r *record, o *outcome) move {
 	was := &o.before
 	switch {
-	case r.Stuck || r.Ticket != was.Ticket || r.At != was.At || r.TaskAttempt != was.TaskAttempt || !bytes.Equal(r.State, was.State):
-	case r.Undo == was.Undo && r.Failures == was.Failures:
+	case r.Stuck || r.Ticket != was.Ticket || r.TaskAttempt != was.TaskAttempt || !bytes.Equal(r.State, was.State):
+	case r.At == was.At && r.Undo == was.Undo && r.Failures == was.Failures:
 		r.Blocked = ""
 		return s.apply(r, o)
-	case r.Undo && !was.Undo && o.failure == nil:
-		r.State = o.state // the Undo needs it
-		s.noteUndo(r)
+	case o.failure == nil && (r.At == was.At && r.Undo && !was.Undo || r.hasSkipped(was)):
+		r.State = o.state // later calls need it, above all the step's own Undo
+		s.noteUndo(r, was.At)
 		return move{changed: true, called: o}
 	}
 	return move{}

@@ -85,10 +85,13 @@ func printable(t time.Time) time.Time {
 }
 
 func (s *store) info(r *record) RunInfo {
+	now := time.Now()
+	timely := r.overdue(now) == ""
 	info := RunInfo{
 		Saga: s.name, ID: r.id, Status: r.status(), Step: r.step(), Err: r.errText(), Steps: r.Steps,
-		Undo: r.Undo, Failures: r.Failures, CanAbort: r.canAbort(), CanSkip: r.canSkip(), Skipped: r.Skipped,
-		AwaitsSignal: r.awaitsSignal(), WaitsUntil: printable(r.waitsUntil()), Deadline: printable(r.plan.Deadline),
+		Undo: r.Undo, Failures: r.Failures, CanAbort: r.canAbort(), CanSkip: r.canSkip() && timely, Skipped: r.Skipped,
+		AwaitsSignal: r.awaitsSignal() && timely && !r.plan.waitEnded(now),
+		WaitsUntil:   printable(r.waitsUntil()), Deadline: printable(r.plan.Deadline),
 		Started: time.Unix(0, r.Started), Updated: time.Unix(0, r.Updated),
 	}
 	if r.Final < len(r.Steps) {

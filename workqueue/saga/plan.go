@@ -16,6 +16,10 @@ type plan struct {
 	Signals  map[string]string `msgpack:"signals,omitempty"` // by step
 	Stage    stage             `msgpack:"stage,omitempty"`
 	Due      time.Time         `msgpack:"due,omitempty"` // when the current step's wait ends; zero: only with a signal
+
+	// Release 9b500a6 drops these when it rewrites the record. Signals then count as sent in time, and optional.
+	Requires uint64           `msgpack:"requires,omitempty"` // bit i: step i fails without its signal
+	Arrived  map[string]int64 `msgpack:"arrived,omitempty"`  // when early signals did, by step, in Unix nanoseconds
 }
 
 // stage says how far the wait of the current step has come.
@@ -88,13 +92,39 @@ func (r *record) expire(now time.Time) bool {
 	return true
 }
 
-// expectWait records that step i waits, and whether it takes a signal.
+// expectWait records that step i waits, and whether it takes or requires a signal.
 func (p *plan) expectWait(i int, signal SignalMode) {
 	p.Waits |= 1 << i
 	if signal != NoSignal {
 		p.Takes |= 1 << i
 	}
+	if p.Requires &^= 1 << i; signal == SignalRequired {
+		p.Requires |= 1 << i
+	}
 }
+
+// waitEnded reports whether the time of the current wait is over, although no worker has recorded that.
+func (p *plan) waitEnded(now time.Time) bool { return p.Stage == inWait && reached(p.Due, now) }
+
+// reached reports whether a time is set, and not after now.
+func reached(t, now time.Time) bool { return !t.IsZero() && !now.Before(t) }
+
+// overdue says why the next worker will turn the run back, or is empty. A control must not act on the
+// position of such a run, or its outcome would depend on when a worker is free.
+func (r *record) overdue(now time.Time) string {
+	if r.Stuck || !r.canAbort() {
+		return ""
+	}
+	if reached(r.plan.Deadline, now) {
+		return ErrDeadline.Error()
+	}
+	if r.plan.waitEnded(now) && r.plan.Requires&(1<<r.At) != 0 && r.takesSignal(r.At) {
+		return noSignalInTime
+	}
+	return ""
+}
+
+const noSignalInTime = "no signal arrived in time"
 
 // takesSignal reports whether step i can still be sent its signal.
 func (r *record) takesSignal(i int) bool {

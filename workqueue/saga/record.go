@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -78,8 +79,16 @@ func (r *record) finished() bool { return r.At < 0 || r.At == len(r.Steps) }
 
 func (r *record) canAbort() bool { return !r.Undo && r.At < r.Final }
 
+// canSkip reports whether the due call is delayed. A record does not show whether a retry is in progress.
 func (r *record) canSkip() bool {
 	return !r.finished() && (r.Stuck || r.parked() || r.Failures > 0)
+}
+
+// hasSkipped reports whether r is where a skip of the call that was due in an earlier record leads.
+func (r *record) hasSkipped(was *record) bool {
+	skipped := *was
+	skipped.advance()
+	return r.At == skipped.At && slices.Contains(r.Skipped, was.step())
 }
 
 // position describes the status and the step for an error.

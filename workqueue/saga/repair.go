@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
@@ -62,7 +63,9 @@ func (s *store) redriveAll(ctx context.Context) (n int, err error) {
 // work by hand: a run that turns back later still calls the step's Undo.
 //
 // That call must be due, so a repeat never skips another one. The run must also be stuck, in a wait,
-// or between attempts after a failure. Otherwise the error is [ErrNotWaiting].
+// or being retried, and no deadline or missing signal may be about to turn it back. Otherwise the error
+// is [ErrNotWaiting]. A retry that is in progress continues, and its state is kept if it succeeds, unless
+// the skip has finished the run.
 func (in *Inspector) Skip(ctx context.Context, saga, id, step string) error {
 	return in.skip(ctx, saga, id, step, false)
 }
@@ -80,6 +83,7 @@ func (in *Inspector) skip(ctx context.Context, saga, id, step string, undo bool)
 
 func (s *store) skip(ctx context.Context, id, step string, undo bool) error {
 	return runError("skip a step of", s.name, id, s.update(ctx, id, func(r *record) error {
+		overdue := r.overdue(time.Now())
 		switch i, err := r.indexOf(step); {
 		case err != nil:
 			return err
@@ -89,6 +93,8 @@ func (s *store) skip(ctx context.Context, id, step string, undo bool) error {
 			return fmt.Errorf("%w for the Do of step %s: it has turned back", ErrNotWaiting, display.Quote(step))
 		case undo && !r.Undo:
 			return fmt.Errorf("%w for the Undo of step %s: it is going forward", ErrNotWaiting, display.Quote(step))
+		case overdue != "":
+			return turningBack(overdue)
 		case !r.canSkip():
 			return fmt.Errorf("%w: it is %s, and is not stuck, in a wait or failing", ErrNotWaiting, r.position())
 		}
