@@ -27,12 +27,18 @@ var (
 	temporary = []error{workqueue.ErrFull, consensus.ErrOverloaded, consensus.ErrDenied, stored.ErrNewer, errSplit}
 )
 
+// general lists the failures that say nothing about a row. Any other error holds up only the queue of its row.
+var general = []error{
+	consensus.ErrNoQuorum, consensus.ErrSessionExpired, consensus.ErrClosed, kv.ErrConflict,
+	context.Canceled, context.DeadlineExceeded,
+}
+
 func refusedWith(err error, kinds []error) bool {
 	return !errors.Is(err, consensus.ErrUnknown) && slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // deliver submits rows in their order. It halves a refused batch until it has the row at fault, and
-// then parks that row, or blocks its queue and adds it to skip.
+// then parks that row. If the row has to wait or cannot be parked, it blocks its queue and adds that to skip.
 func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) error {
 	if len(skip) > 0 {
 		rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool { return skip[x.queue] })
@@ -45,7 +51,7 @@ func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) e
 	case err == nil:
 		r.health.relayed.Add(int64(len(rows)))
 		return r.settle(ctx, next)
-	case !refusedWith(err, permanent) && !refusedWith(err, temporary):
+	case errors.Is(err, consensus.ErrUnknown), refusedWith(err, general) && !refusedWith(err, permanent) && !refusedWith(err, temporary):
 		return err
 	case len(rows) > 1:
 		if err := r.deliver(ctx, rows[:len(rows)/2], skip); err != nil {
@@ -53,7 +59,11 @@ func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) e
 		}
 		return r.deliver(ctx, rows[len(rows)/2:], skip)
 	case refusedWith(err, permanent):
-		return r.park(ctx, rows[0], err)
+		failed := r.park(ctx, rows[0], err)
+		if failed == nil || ctx.Err() != nil {
+			return failed
+		}
+		err = fmt.Errorf("cannot be parked: %w; it was refused with: %w", failed, err)
 	}
 	skip[rows[0].queue] = true
 	r.block(rows[0].queue, fmt.Errorf("row %d for queue %s: %w", rows[0].id, display.Quote(rows[0].queue), err))

@@ -11,5 +11,6 @@
 // queue do not delay other queues. A row with a OnceKey takes a commit of its own. Rows keep their trace
 // context, and their delays and deadlines depend on the clocks of both the submitter and the relay.
 //
-// Each table has two keys under "clatter.outbox/". Delete them only after the table is retired.
+// Each table has two keys under "clatter.outbox/". Delete them only after the table is retired, because a
+// cluster without them counts as new, and gets all kept rows again.
 package outbox

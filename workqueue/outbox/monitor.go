@@ -64,17 +64,17 @@ func (o *Outbox) warn(message string, err error, args ...any) {
 func (o *Outbox) monitor() {
 	defer o.monitoring.Done()
 	defer series.Attach(kv.KeeperOf(o.keys), o.metrics)()
-	for last := (Status{}); ; sleep(o.ctx, countInterval, nil) {
-		s, err := o.Status(o.ctx)
+	for counts := new(tallies); ; sleep(o.ctx, countInterval, nil) {
+		s, err := o.status(o.ctx, counts)
 		if o.ctx.Err() != nil {
 			return
 		}
 		if err != nil {
 			o.warn("outbox: the table cannot be read", err)
-			s.Waiting, s.Oldest, s.Parked, s.Err = last.Waiting, last.Oldest, last.Parked, errorText(err)
+			s.Err = errorText(err)
 		}
 		o.health.mu.Lock()
-		o.health.status, last = s, s
+		o.health.status = s
 		o.health.mu.Unlock()
 		if err := o.report(s); err != nil { // the relay has the same failure, and warns of it
 			o.log.Debug("outbox: the report cannot be stored", "err", err)
@@ -104,7 +104,7 @@ func (o *Outbox) metrics(add series.Add) {
 func (o *Outbox) report(s Status) error {
 	ctx, cancel := context.WithTimeout(o.ctx, countInterval)
 	defer cancel()
-	key := o.key(reportDir, o.table.identity.Load())
+	key := o.key(reportDir, o.table.header.Load().identity)
 	if key != o.reportKey { // the table was truncated, and the old report would never change again
 		if _, err := o.keys.Delete(ctx, o.reportKey); err != nil {
 			return err

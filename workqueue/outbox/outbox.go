@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/url"
 	"reflect"
 	"sync"
@@ -42,7 +43,7 @@ type Config struct {
 	Poll time.Duration
 	// Keep is how long a row stays in the table after it became a task. When a backup of the cluster
 	// is restored, the kept rows that were relayed after the backup are relayed again. Set the same
-	// value on all nodes. By default rows are deleted at once.
+	// value on all nodes. By default rows are deleted at once, and so are those that were kept earlier.
 	Keep time.Duration
 }
 
@@ -92,13 +93,13 @@ func (o *Outbox) open(ctx context.Context, h Host, db *sql.DB) (err error) {
 		checkDuration("Poll", o.cfg.Poll), checkDuration("Keep", o.cfg.Keep)); err != nil {
 		return err
 	}
-	if o.table, err = openTable(ctx, db, o.cfg.Table, o.name); err != nil {
-		return err
-	}
 	o.host, o.keys, o.engine = h, h.KV(""), stored.EngineOf(h.Queues())
 	o.log = kv.KeeperOf(o.keys).Logger().With("outbox", display.Name(o.name))
+	if o.table, err = openTable(ctx, db, o.cfg.Table, o.name, o.log); err != nil {
+		return err
+	}
 	o.ctx, o.stop = context.WithCancelCause(o.engine.Ctx)
-	o.reportKey = o.key(reportDir, o.table.identity.Load())
+	o.reportKey = o.key(reportDir, o.table.header.Load().identity)
 	o.monitoring.Add(1)
 	if !o.engine.Go(o.monitor) {
 		return consensus.ErrClosed
@@ -118,19 +119,40 @@ func (o *Outbox) Close() {
 func (o *Outbox) Wake() { signal(o.committed) }
 
 // Flush waits until the rows that committed before the call are tasks or are parked. Some node must
-// be in [Outbox.Run].
+// be in [Outbox.Run]. It waits for every queue, including those that are full; see [Outbox.FlushQueue].
 func (o *Outbox) Flush(ctx context.Context) error {
-	o.Wake()
-	last, err := o.table.number(ctx, "SELECT MAX(id) FROM %s WHERE batch = 0")
-	for pause := firstPause; err == nil && last > 0; pause = min(2*pause, o.cfg.Poll) {
-		sleep(ctx, pause, nil)
-		last, err = o.table.number(ctx, "SELECT MAX(id) FROM %s WHERE batch = 0 AND id <= ?", last)
-	}
-	return o.failed("flush", err)
+	return o.failed("flush", o.flush(ctx, o.table.inState(waiting)))
 }
 
-func (o *Outbox) key(dir string, identity int64) string {
-	return fmt.Sprintf("%s%s/%016x", dir, url.PathEscape(o.name), identity)
+// FlushQueue is [Outbox.Flush] for the rows of one queue, so no other queue can delay it. The queue of a
+// saga is saga.Prefix followed by the saga's name.
+//
+// A handler that adds members to its own group must call it after its commit and before it returns.
+// Otherwise the group can end first, and the rows are parked.
+func (o *Outbox) FlushQueue(ctx context.Context, queue string) error {
+	err := check.Text("the queue's name", queue)
+	if err == nil {
+		err = o.flush(ctx, o.table.inQueue(queue))
+	}
+	return o.failed("flush queue "+display.Quote(queue)+" of", err)
+}
+
+func (o *Outbox) flush(ctx context.Context, rows span) (err error) {
+	o.Wake()
+	for last, pause := int64(math.MaxInt64), firstPause; ; pause = min(2*pause, o.cfg.Poll) {
+		text, args := rows.upTo(last)
+		if last, err = o.table.number(ctx, "SELECT id"+text, args...); err != nil || last <= 0 {
+			return err
+		}
+		sleep(ctx, pause, nil)
+	}
+}
+
+// dir returns the prefix of one kind of key, for all tables with the outbox's name.
+func (o *Outbox) dir(kind string) string { return kind + url.PathEscape(o.name) + "/" }
+
+func (o *Outbox) key(kind string, identity int64) string {
+	return fmt.Sprintf("%s%016x", o.dir(kind), identity)
 }
 
 func (o *Outbox) failed(op string, err error) error {

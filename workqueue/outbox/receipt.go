@@ -122,11 +122,16 @@ func (r *relay) catchUp(ctx context.Context, identity int64) (changed bool, _ er
 		if err := r.settle(ctx, current); err != nil || current.continuous() {
 			return true, err
 		}
-		highest, err := r.table.number(ctx, "SELECT MAX(batch) FROM %s")
+		known := current.batch
+		if current.rev == 0 {
+			if known, err = r.inherit(ctx, identity); err != nil {
+				return true, err
+			}
+		}
+		highest, err := r.table.highest(ctx, "batch")
 		if err != nil {
 			return true, err
 		}
-		known := current.batch
 		current = current.next(nil)
 		current.batch = max(highest, known) + restoreGap
 		current.lostAfter, current.lostBefore = known, current.batch
@@ -136,10 +141,35 @@ func (r *relay) catchUp(ctx context.Context, identity int64) (changed bool, _ er
 	}
 }
 
+// inherit returns the last batch number that belongs to earlier identities of the table, and settles
+// the rows that their receipts name. Receipts of other tables do no harm, because their tokens differ.
+func (r *relay) inherit(ctx context.Context, identity int64) (int64, error) {
+	h := r.table.header.Load()
+	if h.identity != identity {
+		return 0, kv.ErrConflict
+	}
+	if h.inherited == 0 {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	defer cancel()
+	for e, err := range r.keys.Scan(ctx, r.dir(receiptDir)) {
+		var earlier receipt
+		if err == nil && e.Key != r.key(receiptDir, identity) && command.Decode(e.Value, &earlier) == nil {
+			err = r.table.settle(ctx, earlier.rows, h.inherited, r.cfg.Keep > 0)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return h.inherited, nil
+}
+
 // settle makes the table agree with a receipt.
 func (r *relay) settle(ctx context.Context, current receipt) error {
 	err := r.table.settle(ctx, current.rows, current.batch, r.cfg.Keep > 0)
 	if err == nil && (current.lostBefore != r.settled.lostBefore || !current.continuous()) {
+		r.rewind() // another relay may have replayed the rows already
 		err = r.replay(ctx, &current)
 	}
 	if err == nil {
@@ -151,6 +181,7 @@ func (r *relay) settle(ctx context.Context, current receipt) error {
 func (r *relay) replay(ctx context.Context, current *receipt) error {
 	n, err := r.table.replay(ctx, current.lostAfter, current.lostBefore)
 	if n > 0 {
+		r.rewind()
 		r.log.Warn("outbox: the cluster was restored or replaced, so kept rows are relayed again", "rows", n)
 	}
 	return err

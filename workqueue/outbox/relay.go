@@ -3,7 +3,6 @@ package outbox
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -27,15 +26,18 @@ type relay struct {
 	settled  receipt          // the last one that the table is known to agree with
 	limit    int              // rows to read; it shrinks while they are large
 	blocked  map[string]*hold // by queue
+	cursor   cursor           // in all waiting rows, while no queue is blocked
+	listed   []listed         // the next rows of the queues that are not blocked, by ID
 	upkeepAt time.Time
 }
 
-// hold is a queue that has refused a row for now. Its rows are read separately, so that they keep
-// their order and delay no other queue.
+// hold is a queue that has refused a row. Until none of its rows waits, they are read separately, so
+// that they keep their order and delay no other queue.
 type hold struct {
-	until time.Time
-	pause time.Duration
-	limit int
+	until  time.Time
+	pause  time.Duration
+	limit  int
+	cursor cursor
 }
 
 // Run relays committed rows until ctx ends, and then returns nil. Call it on every node, or on any
@@ -94,12 +96,16 @@ func (r *relay) rest(ctx context.Context, pause time.Duration) time.Duration {
 
 // round relays a batch of the queues that accept tasks, and one of a blocked queue that is due.
 func (r *relay) round(ctx context.Context) (busy bool, _ error) {
-	rows, err := r.pass(ctx, selection{queues: slices.Collect(maps.Keys(r.blocked)), except: true, limit: r.limit})
+	rows, err := r.pass(ctx, r.readUnblocked)
+	if errors.Is(err, errSilent) {
+		r.limit = 1 // the rows may be too large to arrive in time
+	}
 	if err != nil {
 		return false, err
 	}
 	if len(rows) > 0 {
 		r.limit = fitting(rows)
+		r.dropListed(rows[len(rows)-1].id)
 	}
 	if err := r.retryBlocked(ctx); err != nil {
 		return false, err
@@ -116,22 +122,21 @@ func fitting(rows []row) int {
 	return min(batchBytes*len(rows)/size+1, batchRows)
 }
 
-// pass relays one batch of a selection, and returns the rows that it has read. An empty table costs
-// the cluster nothing.
-func (r *relay) pass(ctx context.Context, s selection) ([]row, error) {
+// pass relays the batch that read returns, and returns its rows. An empty table costs the cluster nothing.
+func (r *relay) pass(ctx context.Context, read func(context.Context) (batch, error)) ([]row, error) {
 	for again := false; ; again = true {
-		identity, rows, err := r.table.waiting(ctx, s)
-		if err != nil || len(rows) == 0 {
+		b, err := read(ctx)
+		if err != nil || len(b.rows) == 0 {
 			return nil, err
 		}
-		switch changed, err := r.catchUp(ctx, identity); {
+		switch changed, err := r.catchUp(ctx, b.identity); {
 		case err != nil:
 			return nil, err
-		case !changed && r.settled.namesAny(rows):
+		case !changed && r.settled.namesAny(b.rows):
 			r.settled = receipt{}
 			return nil, errUnsettled
 		case !changed:
-			return rows, r.deliver(ctx, rows, map[string]bool{})
+			return b.rows, r.deliver(ctx, b.rows, map[string]bool{})
 		case again:
 			return nil, kv.ErrConflict
 		}
@@ -153,38 +158,56 @@ func (r *relay) retryBlocked(ctx context.Context) error {
 	if h == nil || time.Now().Before(h.until) {
 		return nil
 	}
-	rows, err := r.pass(ctx, selection{queues: []string{queue}, limit: h.limit})
+	rows, err := r.pass(ctx, func(ctx context.Context) (batch, error) {
+		return h.cursor.read(ctx, r.table, r.table.inQueue(queue), h.limit)
+	})
 	switch {
+	case errors.Is(err, errSilent):
+		h.limit = 1
 	case err != nil || r.blocked[queue] != h:
-	case len(rows) == 0 || h.limit == batchRows:
+	case len(rows) == 0:
 		delete(r.blocked, queue)
 	default:
-		*h = hold{until: time.Now(), limit: min(2*h.limit, fitting(rows))}
+		h.until, h.pause, h.limit = time.Now(), 0, min(2*h.limit, fitting(rows))
 	}
 	return err
 }
 
 func (r *relay) block(queue string, cause error) {
-	pause := rivalPause
+	next := &hold{pause: rivalPause, limit: 1}
 	if h := r.blocked[queue]; h != nil {
-		pause = min(max(pause, 2*h.pause), longestPause)
+		next.pause, next.cursor = min(max(rivalPause, 2*h.pause), longestPause), h.cursor
+	} else {
+		r.listed = slices.DeleteFunc(r.listed, func(l listed) bool { return l.queue.Value() == queue })
 	}
-	r.blocked[queue] = &hold{until: time.Now().Add(pause), pause: pause, limit: 1}
+	next.until = time.Now().Add(next.pause)
+	r.blocked[queue] = next
 	r.problem("outbox: a queue accepts no tasks now, so its rows wait in the table", cause)
 }
 
-// upkeep notices a restore while no row waits, and deletes the rows that were kept long enough.
+// rewind makes the next reads begin at the first waiting rows.
+func (r *relay) rewind() {
+	r.cursor, r.listed = cursor{}, nil
+	for _, h := range r.blocked {
+		h.cursor = cursor{}
+	}
+}
+
+// upkeep repairs the header, notices a restore while no row waits, and deletes the rows that were kept
+// long enough. Without Keep, those are all that an earlier setting has left.
 func (r *relay) upkeep(ctx context.Context) error {
 	if time.Now().Before(r.upkeepAt) {
 		return nil
 	}
 	r.upkeepAt = time.Now().Add(upkeepInterval)
-	if r.cfg.Keep == 0 {
-		return nil
-	}
 	identity, err := r.table.identify(ctx)
 	if err != nil {
 		return err
+	}
+	if r.cfg.Keep == 0 {
+		if kept, err := r.table.highest(ctx, "batch"); err != nil || kept <= 0 {
+			return err
+		}
 	}
 	if _, err := r.catchUp(ctx, identity); err != nil {
 		return err

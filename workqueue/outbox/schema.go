@@ -4,11 +4,9 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"math/rand/v2"
+	"log/slog"
 	"strings"
-	"time"
 
-	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/sqltext"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
@@ -25,7 +23,7 @@ const (
 
 // The column batch is 0 while a row waits, -1 while it is parked, and afterwards the number of the
 // batch that relayed it. token is random, because a database can give out an ID again. Times are
-// Unix milliseconds. The constraints are there for their indexes; see selection.filter for the second.
+// Unix milliseconds. The constraints are there for their indexes; see index.go.
 const schema = `CREATE TABLE IF NOT EXISTS %s (
 	id      %s,
 	token   BIGINT NOT NULL,
@@ -38,11 +36,6 @@ const schema = `CREATE TABLE IF NOT EXISTS %s (
 	UNIQUE (batch, id),
 	UNIQUE (batch, queue, id)
 )%s`
-
-// headerID is the ID of the row that describes the table. Its token is the table's identity, which
-// selects the receipt, and its task column holds the outbox's name. Two tables with one receipt, or
-// one table with two, would duplicate tasks.
-const headerID = -1
 
 // Schema returns the statement that creates an outbox table, for a migration. With the table in
 // place, an outbox needs only SELECT, INSERT, UPDATE and DELETE on it.
@@ -68,13 +61,16 @@ func checkTable(name string) error {
 	return nil
 }
 
-func openTable(ctx context.Context, db *sql.DB, name, outbox string) (_ *table, err error) {
-	t := &table{db: db, name: name, outbox: outbox, running: make(chan struct{}, maxRunning)}
+func openTable(ctx context.Context, db *sql.DB, name, outbox string, log *slog.Logger) (_ *table, err error) {
+	t := &table{db: db, name: name, outbox: outbox, log: log, running: make(chan struct{}, maxRunning)}
 	if t.dialect, err = bounded(ctx, t, t.detect); err != nil {
 		return nil, err
 	}
 	if err := t.create(ctx); err != nil {
 		return nil, err
+	}
+	if t.hints, err = t.findHints(ctx); err != nil {
+		return nil, fmt.Errorf("list the indexes of table %s: %w", name, err)
 	}
 	t.insertion = t.statement("INSERT INTO %s (token, queue, task, created) VALUES (?, ?, ?, ?)")
 	_, err = t.identify(ctx)
@@ -105,24 +101,4 @@ func (t *table) create(ctx context.Context) error {
 		err = fmt.Errorf("%w; creating it: %w", err, refused)
 	}
 	return fmt.Errorf("read table %s: %w; an outbox needs access to this table: %s", t.name, err, strings.Join(strings.Fields(create), " "))
-}
-
-// identify returns the table's identity. It writes the header of a new or truncated table.
-func (t *table) identify(ctx context.Context) (int64, error) {
-	const read = "SELECT id, token, queue, task FROM %s WHERE id = -1 AND batch = 0"
-	found, err := query(ctx, t, read, nil, scanRows)
-	if err == nil && len(found) == 0 {
-		_, refused := t.exec(ctx, "INSERT INTO %s (id, token, queue, task, created) VALUES (-1, ?, '', ?, ?)", rand.Int64(), []byte(t.outbox), time.Now().UnixMilli())
-		if found, err = query(ctx, t, read, nil, scanRows); err == nil && len(found) == 0 {
-			err = fmt.Errorf("table %s has no header row (id -1, batch 0); inserting it: %w", t.name, refused)
-		}
-	}
-	if err != nil {
-		return 0, err
-	}
-	if owner := string(found[0].task); owner != t.outbox {
-		return 0, check.Invalid("table "+t.name, "belongs to the outbox %s: use that name, or another Config.Table", display.Quote(owner))
-	}
-	t.identity.Store(found[0].token)
-	return found[0].token, nil
 }

@@ -60,12 +60,15 @@ func (t *table) statement(text string) string {
 
 // exec returns the number of rows that a statement has changed. It begins no transaction, whose
 // locks would stop all relays if this machine were lost before the commit.
+//
+// PostgreSQL runs the statements of one message as a transaction, and commits it by itself. Above
+// READ COMMITTED, a relay would fail whenever another had changed the same rows.
 func (t *table) exec(ctx context.Context, text string, args ...any) (int64, error) {
 	if t.dialect == PostgreSQL { // outside a transaction, lib/pq cannot send parameters through PgBouncer
 		for _, arg := range args {
 			text = strings.Replace(text, "?", postgresLiteral(arg), 1)
 		}
-		args = nil
+		text, args = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; "+postgresPlan+"; "+text, nil
 	}
 	return bounded(ctx, t, func(ctx context.Context) (int64, error) {
 		conn, err := t.db.Conn(ctx)
@@ -106,6 +109,11 @@ func query[T any](ctx context.Context, t *table, text string, args []any, scan f
 				return result, err
 			}
 			defer func() { _ = tx.Commit() }() // a rollback would count as a failure in the server's statistics
+			if t.dialect == PostgreSQL {
+				if _, err := tx.ExecContext(ctx, postgresPlan); err != nil {
+					return result, err
+				}
+			}
 			read = tx.QueryContext
 		}
 		rows, err := read(ctx, t.statement(text), args...)

@@ -24,24 +24,28 @@ type Status struct {
 	Unreadable bool `json:"unreadable,omitempty"`
 }
 
-// Status counts the rows of the table now. It needs no quorum.
-func (o *Outbox) Status(ctx context.Context) (Status, error) {
-	type count struct{ batch, rows, oldest int64 }
-	counts, err := query(ctx, o.table, "SELECT batch, COUNT(*), MIN(created) FROM %s WHERE batch IN (-1, 0) AND id > -1 GROUP BY batch", nil,
-		each(func(c *count) []any { return []any{&c.batch, &c.rows, &c.oldest} }))
-	s := Status{Name: o.name, Table: o.cfg.Table, Node: o.engine.Node, At: time.Now(), Err: o.health.recentFailure(), Unreadable: err != nil}
-	for _, c := range counts {
-		if c.batch == 0 {
-			s.Waiting, s.Oldest = c.rows, time.UnixMilli(c.oldest)
-		} else {
-			s.Parked = c.rows
-		}
+// Status counts the rows of the table now, which reads all that wait or are parked. It needs no quorum.
+func (o *Outbox) Status(ctx context.Context) (Status, error) { return o.status(ctx, new(tallies)) }
+
+// status is Status, but takes large counts from earlier ones while those are recent enough.
+func (o *Outbox) status(ctx context.Context, counts *tallies) (Status, error) {
+	err := counts.waiting.update(ctx, o.table, waiting)
+	if err == nil {
+		err = counts.parked.update(ctx, o.table, parked)
+	}
+	s := Status{
+		Name: o.name, Table: o.cfg.Table, Node: o.engine.Node, At: time.Now(), Waiting: counts.waiting.rows, Parked: counts.parked.rows,
+		Err: o.health.recentFailure(), Unreadable: err != nil,
+	}
+	if s.Waiting > 0 {
+		s.Oldest = time.UnixMilli(counts.waiting.oldest)
 	}
 	return s, o.failed("count the rows of", err)
 }
 
 // Reports returns the last Status of every outbox table of the cluster, and needs no database. A
 // report is renewed at least once a minute while a node has the table open, and then kept for a week.
+// Large counts are renewed less often: every 10 s for each 10,000 rows.
 func Reports(ctx context.Context, h Host) (all []Status, _ error) {
 	if err := checkHost(h); err != nil {
 		return nil, err

@@ -4,10 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
-	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,8 +25,10 @@ type table struct {
 	name      string
 	outbox    string
 	insertion string
-	identity  atomic.Int64  // as last read; see headerID
-	running   chan struct{} // see maxRunning
+	hints     hints
+	log       *slog.Logger
+	header    atomic.Pointer[header] // as last read
+	running   chan struct{}          // see maxRunning
 }
 
 // ref names a row.
@@ -45,89 +45,24 @@ func (t *table) insert(ctx context.Context, tx Tx, task *stored.Task) error {
 	return err
 }
 
-// selection is the waiting rows of some queues, or of all others.
-type selection struct {
-	queues []string
-	except bool
-	limit  int
-}
-
-// maxRanges limits the queues that a filter skips by index. SQLite limits the depth of an expression.
-const maxRanges = 100
-
-// filter returns the condition for the selected rows and the header, whose queue is empty.
-func (s selection) filter() (text string, args []any) {
-	if len(s.queues) == 0 {
-		return "", nil
-	}
-	queues := slices.Sorted(slices.Values(s.queues))
-	for _, queue := range queues {
-		args = append(args, queue)
-	}
-	list := "(?" + strings.Repeat(", ?", len(queues)-1) + ")"
-	if !s.except {
-		return " AND (id = -1 OR queue IN " + list + ")", args
-	}
-	// NOT IN alone reads the whole backlog of a blocked queue. The ranges between the names let the
-	// index skip it. They cover every other name under any collation.
-	text = " AND queue NOT IN " + list + " AND (batch = 0"
-	for _, queue := range queues[:min(len(queues), maxRanges)] {
-		text += " AND queue < ? OR batch = 0 AND queue > ?"
-		args = append(args, queue, queue)
-	}
-	return text + ")", args
-}
-
-// waiting returns the first rows of a selection, and the identity that the table had at that moment.
-// It keeps no high-water mark, because rows do not commit in the order of their IDs.
-func (t *table) waiting(ctx context.Context, s selection) (identity int64, _ []row, _ error) {
-	filter, args := s.filter()
-	text := "SELECT id, token, queue, task FROM %s WHERE batch = 0 AND id >= -1" + filter + " ORDER BY id LIMIT ?"
-	rows, err := query(ctx, t, text, append(args, s.limit+1), scanRows)
-	if err != nil {
-		return 0, nil, err
-	}
-	if len(rows) == 0 || rows[0].id != headerID || string(rows[0].task) != t.outbox {
-		identity, err = t.identify(ctx)
-		return identity, nil, err
-	}
-	return rows[0].token, rows[1:], nil
-}
-
-// scanRows reads the header and one batch.
-func scanRows(rows *sql.Rows) (all []row, _ error) {
-	for size := 0; rows.Next(); {
-		var r row
-		if err := rows.Scan(&r.id, &r.token, &r.queue, &r.task); err != nil {
-			return nil, err
-		}
-		if size += len(r.task); size > batchBytes && len(all) > 1 {
-			break
-		}
-		all = append(all, r)
-	}
-	return all, nil
-}
-
-// change applies assignments to those of the rows that meet a condition. Without assignments it
-// deletes them.
+// change applies assignments to those of the rows that meet a condition, in which the column batch
+// must be written "batch + 0". Without assignments it deletes the rows.
 func (t *table) change(ctx context.Context, rows []ref, set, where string, args ...any) (int64, error) {
 	if len(rows) == 0 {
 		return 0, nil
 	}
-	target, remove := "%s", "DELETE FROM "
-	if t.dialect == MySQL { // it would scan a small table, and wait for every uncommitted row
-		target, remove = "%s FORCE INDEX (PRIMARY)", "DELETE %s FROM "
+	verb := "DELETE FROM %s"
+	switch {
+	case set != "":
+		verb = "UPDATE %s" + t.hints.primary + " SET " + set
+	case t.dialect == MySQL: // it would scan a small table, and wait for every uncommitted row
+		verb = "DELETE %s FROM %s" + t.hints.primary
 	}
-	verb := remove + target
-	if set != "" {
-		verb = "UPDATE " + target + " SET " + set
-	}
-	var ids, tokens []byte
+	var ids, tokens []int64
 	for _, r := range rows {
-		ids, tokens = strconv.AppendInt(append(ids, ','), r.id, 10), strconv.AppendInt(append(tokens, ','), r.token, 10)
+		ids, tokens = append(ids, r.id), append(tokens, r.token)
 	}
-	return t.exec(ctx, fmt.Sprintf("%s WHERE id IN (%s) AND token IN (%s) AND %s", verb, ids[1:], tokens[1:], where), args...)
+	return t.exec(ctx, fmt.Sprintf("%s WHERE %s AND token IN (%s) AND %s", verb, t.among(ids), commaList(tokens), where), args...)
 }
 
 // settle removes the rows of a batch from those that wait.
@@ -136,7 +71,6 @@ func (t *table) settle(ctx context.Context, rows []ref, batch int64, keep bool) 
 	if keep {
 		set = fmt.Sprintf("batch = %d, relayed = %d, error = NULL", batch, time.Now().UnixMilli())
 	}
-	// The addition keeps the planner from scanning the index on batch.
 	_, err := t.change(ctx, rows, set, fmt.Sprint("batch + 0 < ", batch))
 	return err
 }
@@ -146,11 +80,12 @@ var scanRefs = each(func(r *ref) []any { return []any{&r.id, &r.token} })
 // replay makes the rows of the batches between two numbers wait again, and counts them.
 func (t *table) replay(ctx context.Context, after, before int64) (total int64, _ error) {
 	for {
-		rows, err := query(ctx, t, "SELECT id, token FROM %s WHERE batch > ? AND batch < ? ORDER BY batch, id LIMIT ?", []any{after, before, batchRows}, scanRefs)
+		text := "SELECT id, token FROM %s" + t.hints.byBatch + " WHERE batch > ? AND batch < ? ORDER BY batch, id LIMIT ?"
+		rows, err := query(ctx, t, text, []any{after, before, batchRows}, scanRefs)
 		if err != nil || len(rows) == 0 {
 			return total, err
 		}
-		n, err := t.change(ctx, rows, "batch = 0", fmt.Sprintf("batch > %d AND batch < %d", after, before))
+		n, err := t.change(ctx, rows, "batch = 0", fmt.Sprintf("batch + 0 > %d AND batch + 0 < %d", after, before))
 		if total += n; err != nil {
 			return total, err
 		}
@@ -159,10 +94,10 @@ func (t *table) replay(ctx context.Context, after, before int64) (total int64, _
 
 // expire deletes some of the kept rows, up to a batch number, that were relayed before a time.
 func (t *table) expire(ctx context.Context, batch int64, before time.Time) (more bool, _ error) {
-	const oldest = "SELECT id, token, relayed FROM %s WHERE batch > 0 AND batch <= ? ORDER BY batch, id LIMIT ?"
+	oldest := "SELECT id, token, relayed FROM %s" + t.hints.byBatch + " WHERE batch > 0 AND batch <= ? ORDER BY batch, id LIMIT ?"
 	rows, err := query(ctx, t, "SELECT id, token FROM ("+oldest+") oldest WHERE relayed < ?", []any{batch, batchRows, before.UnixMilli()}, scanRefs)
 	if err == nil {
-		_, err = t.change(ctx, rows, "", fmt.Sprintf("batch > 0 AND batch <= %d", batch))
+		_, err = t.change(ctx, rows, "", fmt.Sprintf("batch + 0 > 0 AND batch + 0 <= %d", batch))
 	}
 	return len(rows) > batchRows/2, err
 }

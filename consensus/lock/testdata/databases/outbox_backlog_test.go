@@ -1,43 +1,57 @@
 package databases
 
 import (
-	"fmt"
-	"slices"
+	"database/sql"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/workqueue"
-	"github.com/clatter-go/clatter/workqueue/outbox"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue/outbox/testdata/sqlsuite"
 )
 
-func TestOutboxDoesNotReadTheBacklogsOfFullQueuesToRelayOthers(t *testing.T) {
-	if !onMariaDB() {
-		t.Skip("it needs MariaDB's counters of a session")
-	}
+func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 	t.Parallel()
-	const backlog = 5000
-	db := outboxSources(t)["mariadb"].open(t)
-	db.SetMaxOpenConns(1)
-	r := sqlsuite.New(t, outboxNode(t), db, outbox.Config{})
-	for _, name := range []string{"b", "d"} {
-		r.Commit(r.Queue(name, workqueue.Config{MaxReady: 1}), "waits")
+	m, source := meteredMariaDB, outboxSource{"mysql", os.Getenv("CLATTER_SQL")}
+	if !onMariaDB() {
+		m, source = meteredPostgreSQL, outboxSources(t)["pgx"]
 	}
-	r.Exec("INSERT INTO %s (token, queue, task, created) SELECT seq, queue, task, created FROM %s, seq_1_to_" + fmt.Sprint(backlog) + " WHERE id > 0 ORDER BY seq")
-	r.Exec("ANALYZE TABLE %s") // InnoDB does that by itself, but only some seconds after a bulk insert
-	rowsRead := func() (n int) {
-		var name string
-		require.NoError(t, db.QueryRow("SHOW SESSION STATUS LIKE 'Rows_read'").Scan(&name, &n))
+	m.Open = func(t *testing.T) (*node.Node, *sql.DB) {
+		db := source.open(t)
+		db.SetMaxOpenConns(1) // the counters are those of a session
+		return outboxNode(t), db
+	}
+	sqlsuite.CheckCost(t, m)
+}
+
+// The pages show a scan that an index filters by itself, which counts no rows. An open transaction of
+// another test keeps dead rows from being skipped, and is part of the limits.
+var meteredPostgreSQL = sqlsuite.Metered{
+	Freeze:  []string{"ALTER TABLE %s SET (autovacuum_enabled = off, vacuum_truncate = off)"},
+	Analyze: []string{"VACUUM ANALYZE %s"},
+	Meters: []sqlsuite.Meter{
+		{Unit: "rows", Limit: 10, Total: pgCounter(`SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)
+			FROM pg_stat_user_tables t`)},
+		{Unit: "pages", Limit: 40, Total: pgCounter("SELECT heap_blks_read + heap_blks_hit + idx_blks_read + idx_blks_hit FROM pg_statio_user_tables")},
+	},
+}
+
+func pgCounter(query string) func(*sqlsuite.Rig) int64 {
+	return func(r *sqlsuite.Rig) (n int64) {
+		r.Exec("SELECT pg_stat_force_next_flush()")
+		require.NoError(r.T, r.DB.QueryRow(query+" WHERE relname = $1", r.Config.Table).Scan(&n))
 		return n
 	}
-	r.Relay()
-	var reads []int // some include the monitor's count of all rows
-	for _, name := range []string{"a", "c", "e", "B", "bb", "ü"} {
-		q, before := r.Queue(name, workqueue.Config{}), rowsRead()
-		r.Commit(q, "passes")
-		r.Await("the task is relayed", func() bool { return len(r.Tasks(q)) == 1 })
-		reads = append(reads, rowsRead()-before)
-	}
-	require.Less(t, slices.Min(reads), backlog, reads)
+}
+
+var meteredMariaDB = sqlsuite.Metered{
+	Freeze:  []string{"ALTER TABLE %s STATS_AUTO_RECALC = 0"},
+	Analyze: []string{"ANALYZE TABLE %s PERSISTENT FOR ALL"},
+	Meters: []sqlsuite.Meter{{Unit: "rows", Limit: 10, Total: func(r *sqlsuite.Rig) (n int64) {
+		// Rows_read lacks the entries that a condition on the index rejects.
+		require.NoError(r.T, r.DB.QueryRow(`SELECT SUM(IF(variable_name = 'HANDLER_ICP_MATCH', -1, 1) * variable_value) DIV 1
+			FROM information_schema.session_status WHERE variable_name IN ('ROWS_READ', 'HANDLER_ICP_ATTEMPTS', 'HANDLER_ICP_MATCH')`).Scan(&n))
+		return n
+	}}},
 }

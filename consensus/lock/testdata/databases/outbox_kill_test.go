@@ -38,10 +38,13 @@ func (j outboxJob) run(t *testing.T) {
 }
 
 // start returns once the process has joined the cluster.
-func (j outboxJob) start(t *testing.T) (relay, kill func()) {
+func (j outboxJob) start(t *testing.T) (relay, kill func()) { return j.startIn(t, os.Args[0]) }
+
+// startIn is start in another build of these tests.
+func (j outboxJob) startIn(t *testing.T, binary string) (relay, kill func()) {
 	text, err := json.Marshal(j)
 	require.NoError(t, err)
-	cmd := osexec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd := osexec.Command(binary, "-test.run=^TestOutboxWithKilledRelaysAndDatabaseRestarts$")
 	cmd.Env, cmd.Stderr = append(os.Environ(), outboxRole+"="+string(text)), os.Stderr
 	stdin, err := cmd.StdinPipe()
 	require.NoError(t, err)

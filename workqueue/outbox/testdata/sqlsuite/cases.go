@@ -22,6 +22,9 @@ var Cases = map[string]func(*Rig){
 	"a full queue blocks no other":     fullQueue,
 	"kept rows survive a restore":      restore,
 	"a saga starts once":               sagas,
+	"a clean-up repeats no task":       cleanUps,
+	"kept rows go when Keep does":      keepRemoved,
+	"order holds beside full queues":   orderBesideFullQueues,
 }
 
 func onlyCommitted(r *Rig) {

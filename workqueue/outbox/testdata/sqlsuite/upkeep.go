@@ -1,0 +1,79 @@
+package sqlsuite
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/outbox"
+)
+
+// Each statement hits the header. The handle either has read the header before, or is opened afterwards.
+func cleanUps(r *Rig) {
+	cfg := outbox.Config{Table: r.Config.Table, Keep: time.Hour}
+	r = New(r.T, r.Node, r.DB, cfg)
+	var want []string
+	deliver := func(payload string) {
+		want = append(want, payload)
+		r.Commit(r.Mail, payload)
+		stop := r.Relay()
+		r.Expect(want...)
+		stop()
+	}
+	deliver("first")
+	for _, statement := range []string{"DELETE FROM %s WHERE batch = 0", "UPDATE %s SET batch = -1 WHERE batch = 0"} {
+		for _, reopen := range []bool{false, true} {
+			if r.Exec(statement); reopen {
+				r = New(r.T, r.Node, r.DB, cfg)
+			}
+			deliver(fmt.Sprint(statement, reopen))
+		}
+	}
+	require.Empty(r.T, r.Parked())
+}
+
+func keepRemoved(r *Rig) {
+	keeping := New(r.T, r.Node, r.DB, outbox.Config{Table: r.Config.Table, Keep: time.Hour})
+	keeping.Commit(r.Mail, "kept")
+	stop := keeping.Relay()
+	keeping.Flush()
+	stop()
+	require.Equal(r.T, 1, r.Rows())
+	r.Relay()
+	r.Await("the kept row is deleted", func() bool { return r.Rows() == 0 })
+	r.Expect("kept")
+}
+
+// The names of the other queues lie before, between and after those of the full ones.
+func orderBesideFullQueues(r *Rig) {
+	ctx, cancel := context.WithTimeout(r.T.Context(), time.Minute)
+	defer cancel()
+	tx := r.Begin(r.Mail, "first")
+	for _, name := range []string{"b", "d", "b", "d"} {
+		require.NoError(r.T, outbox.Submit(ctx, r.Box, tx, r.Queue(name, workqueue.Config{MaxReady: 1}), ""))
+	}
+	require.NoError(r.T, tx.Commit())
+	r.Relay()
+	r.Await("both queues are full", func() bool { return r.Rows() == 2 })
+
+	names := []string{"e", "a", "c", "B", "ü", "bb"}
+	tx = r.Begin(r.Mail, "second")
+	for _, name := range names {
+		require.NoError(r.T, outbox.Submit(ctx, r.Box, tx, r.Queue(name, workqueue.Config{}), name))
+	}
+	require.NoError(r.T, tx.Commit())
+	var ids []workqueue.TaskID
+	for _, name := range names {
+		require.NoError(r.T, r.Box.FlushQueue(ctx, name))
+		for task, err := range r.Queue(name, workqueue.Config{}).List(ctx, workqueue.Filter{}) {
+			require.NoError(r.T, err)
+			ids = append(ids, workqueue.TaskID(fmt.Sprintf("%020s", task.ID)))
+		}
+	}
+	require.Len(r.T, ids, len(names))
+	require.IsIncreasing(r.T, ids)
+	require.Equal(r.T, 2, r.Rows())
+}
