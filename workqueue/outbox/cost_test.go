@@ -52,6 +52,6 @@ func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 			return nodetest.Single(t), db
 		},
 		Analyze: []string{"ANALYZE %s"},
-		Meters:  []sqlsuite.Meter{{Unit: "instructions", Limit: 400, Total: func(*sqlsuite.Rig) int64 { return steps.Load() }}},
+		Meters:  []sqlsuite.Meter{{Unit: "instructions", Limit: 130, Total: func(*sqlsuite.Rig) int64 { return steps.Load() }}},
 	})
 }

@@ -11,7 +11,8 @@ import (
 // An outbox can go from empty to millions of rows and back between two runs of ANALYZE, so a planner's
 // statistics say nothing about it. Every statement therefore leaves its planner one way to find the rows:
 //
-//   - MariaDB and SQLite are told which index to use.
+//   - MariaDB and SQLite are told which index to use. SQLite has no hint for the primary key, but always
+//     uses it for a single ID.
 //   - PostgreSQL has no hints. It is told not to sort or scan, and asked for an order that only one index has.
 //   - A statement that names rows by ID tests "batch + 0", which no index can serve.
 
@@ -38,7 +39,7 @@ func (t *table) findHints(ctx context.Context) (h hints, _ error) {
 		text = "SELECT index_name, COALESCE(column_name, '') FROM information_schema.statistics " +
 			"WHERE table_name = ? AND table_schema = COALESCE(NULLIF(?, ''), DATABASE()) ORDER BY seq_in_index"
 	case SQLite:
-		h.primary, hint = " NOT INDEXED", " INDEXED BY `%s`"
+		hint = " INDEXED BY `%s`"
 		text = "SELECT l.name, COALESCE(i.name, '') FROM pragma_index_list(?, NULLIF(?, '')) l, pragma_index_info(l.name) i " +
 			"WHERE NOT l.partial ORDER BY i.seqno"
 	}
@@ -69,13 +70,16 @@ func (t *table) equals(column, value string) string {
 	return column + " >= " + value + " AND " + column + " <= " + value
 }
 
-// among returns the condition that a row has one of the IDs, which must not be empty.
-func (t *table) among(ids []int64) string {
-	text := "id IN (" + commaList(ids) + ")"
-	if t.dialect == SQLite { // it scans a table that was small at the last ANALYZE, and has no hint against that
-		text += fmt.Sprintf(" AND id BETWEEN %d AND %d", slices.Min(ids), slices.Max(ids))
+// waitingAmong returns the rest of a query for the waiting rows with some IDs, which are sorted and not empty.
+func (t *table) waitingAmong(ids []int64) (text string, args []any) {
+	switch list := commaList(ids); t.dialect {
+	case PostgreSQL: // pgx would prepare and cache each distinct text
+		return " FROM %s WHERE id = ANY (CAST(string_to_array(?, ',') AS BIGINT[])) AND batch + 0 = 0 ORDER BY id", []any{list}
+	case MySQL:
+		return " FROM %s" + t.hints.primary + " WHERE id IN (" + list + ") AND batch + 0 = 0 ORDER BY id", nil
+	default: // successive batches read separate parts of the index
+		return t.inState(waiting).from + " AND id BETWEEN ? AND ? AND id + 0 IN (" + list + ") ORDER BY id", []any{ids[0], ids[len(ids)-1]}
 	}
-	return text
 }
 
 func commaList(numbers []int64) string {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,6 +85,44 @@ func (t *table) exec(ctx context.Context, text string, args ...any) (int64, erro
 			return 0, err
 		}
 		return res.RowsAffected()
+	})
+}
+
+// execEach runs a statement for each of the rows, whose ID and token follow args. It is for SQLite, where
+// a statement needs no round trip, and a transaction cannot outlive its process.
+func (t *table) execEach(ctx context.Context, text string, args []any, rows []ref) (int64, error) {
+	return bounded(ctx, t, func(ctx context.Context) (changed int64, _ error) {
+		conn, err := t.db.Conn(ctx)
+		if err != nil {
+			return 0, err
+		}
+		defer func() { _ = conn.Close() }()
+		// Cancelling a transaction can close its connection, and with that a database in memory.
+		tx, err := conn.BeginTx(context.WithoutCancel(ctx), nil)
+		if err != nil {
+			return 0, err
+		}
+		defer func() { _ = tx.Rollback() }() // does nothing after Commit
+		statement, err := tx.PrepareContext(ctx, t.statement(text))
+		if err != nil {
+			return 0, err
+		}
+		defer func() { _ = statement.Close() }()
+		for _, r := range rows {
+			res, err := statement.ExecContext(ctx, append(slices.Clip(args), r.id, r.token)...)
+			if err != nil {
+				return 0, err
+			}
+			n, err := res.RowsAffected()
+			if err != nil {
+				return 0, err
+			}
+			changed += n
+		}
+		if err := tx.Commit(); err != nil {
+			return 0, err
+		}
+		return changed, nil
 	})
 }
 

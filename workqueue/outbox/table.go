@@ -58,11 +58,14 @@ func (t *table) change(ctx context.Context, rows []ref, set, where string, args 
 	case t.dialect == MySQL: // it would scan a small table, and wait for every uncommitted row
 		verb = "DELETE %s FROM %s" + t.hints.primary
 	}
+	if t.dialect == SQLite {
+		return t.execEach(ctx, verb+" WHERE id = ? AND token = ? AND "+where, args, rows)
+	}
 	var ids, tokens []int64
 	for _, r := range rows {
 		ids, tokens = append(ids, r.id), append(tokens, r.token)
 	}
-	return t.exec(ctx, fmt.Sprintf("%s WHERE %s AND token IN (%s) AND %s", verb, t.among(ids), commaList(tokens), where), args...)
+	return t.exec(ctx, fmt.Sprintf("%s WHERE id IN (%s) AND token IN (%s) AND %s", verb, commaList(ids), commaList(tokens), where), args...)
 }
 
 // settle removes the rows of a batch from those that wait.

@@ -45,11 +45,8 @@ func (r *relay) readListed(ctx context.Context) (batch, error) {
 		for i := range ids {
 			ids[i] = r.listed[i].id
 		}
-		named, args := r.table.among(ids), []any(nil)
-		if r.table.dialect == PostgreSQL { // pgx would prepare and cache each distinct text
-			named, args = "id = ANY (CAST(string_to_array(?, ',') AS BIGINT[]))", []any{commaList(ids)}
-		}
-		b, err := r.table.readBatch(ctx, " FROM %s"+r.table.hints.primary+" WHERE "+named+" AND batch + 0 = 0 ORDER BY id", args)
+		from, args := r.table.waitingAmong(ids)
+		b, err := r.table.readBatch(ctx, from, args)
 		if err != nil || len(b.rows) > 0 {
 			return b, err
 		}
