@@ -60,7 +60,7 @@ func (g *Group) define(ctx context.Context, shards []Definition, replace bool) e
 		return err
 	}
 	s = g.catchUp(ctx, s.specRev)
-	added := map[string]bool{}
+	existing, added := s.definitions(), map[string]bool{}
 	for _, d := range shards {
 		if s.has(d.Name) {
 			continue
@@ -68,7 +68,7 @@ func (g *Group) define(ctx context.Context, shards []Definition, replace bool) e
 		if s.count > 0 {
 			return invalid("it has the numbered shards 0 to %d, and no %s", s.count-1, display.Quote(d.Name))
 		}
-		if added[d.Name] = true; len(s.defined)+len(added) > MaxShards {
+		if added[d.Name] = true; existing+len(added) > MaxShards {
 			return invalid("a group has at most %d shards", MaxShards)
 		}
 	}

@@ -128,7 +128,7 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 func (w *worker) callOf(shard string) *call {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r := w.runners[shard]; r != nil {
+	if r := w.runners[pageOf(shard)][shard]; r != nil {
 		return r.call.Load()
 	}
 	return nil

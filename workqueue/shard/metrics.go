@@ -33,13 +33,15 @@ func (w *worker) census() map[State]int {
 			counts[t.State]++
 		}
 	}
-	for _, r := range w.runners {
-		switch {
-		case w.troubles[r].State != "":
-		case r.call.Load() != nil:
-			counts[Running]++
-		default:
-			counts[Starting]++
+	for _, page := range w.runners {
+		for _, r := range page {
+			switch {
+			case w.troubles[r].State != "":
+			case r.call.Load() != nil:
+				counts[Running]++
+			default:
+				counts[Starting]++
+			}
 		}
 	}
 	return counts

@@ -33,10 +33,27 @@ type planner struct {
 	nextBatch time.Time
 	graces    map[grace]time.Time // when each ends
 
+	// While the plan is at rest, a step visits only the pages that have changed.
+	rested    uint64 // the fleetStamp under which it came to rest, or 0
+	summaries [pageCount]pageSummary
+
 	// Memory that is reused between steps.
-	placer placement.Placer
-	shards []placement.Shard
-	byPage [pageCount][]int // indexes into the names of the shards
+	placer  placement.Placer
+	shards  []placement.Shard
+	spans   []span              // of shards
+	numbers [pageCount][]string // the numbered shards of each page
+	count   int                 // of numbers
+}
+
+// pageSummary stands in for the shards of a page for as long as it has that stamp.
+type pageSummary struct {
+	placement.Summary
+	stamp uint64
+}
+
+// span locates the shards of a page in planner.shards.
+type span struct {
+	page, start, end int
 }
 
 // grace identifies a node that is away, or a shard on a detour to a node.
@@ -48,7 +65,7 @@ func (p *planner) run(ctx context.Context) {
 		s := p.view()
 		var due <-chan time.Time
 		if s.err != nil || s.specRev == 0 || s.planner() != p.host.Name() {
-			p.graces = nil
+			p.graces, p.rested = nil, 0
 		} else {
 			now := time.Now()
 			if err := p.step(ctx, s, now); err != nil && !errors.Is(err, kv.ErrConflict) {
@@ -95,18 +112,70 @@ func (p *planner) alarm(now time.Time) <-chan time.Time {
 
 // step computes the next plan and stores the pages that differ.
 func (p *planner) step(ctx context.Context, s *state, now time.Time) error {
+	p.placer.Spread = p.runningGroups() >= manyGroups
+	if pages, ok := p.extend(s, now); ok {
+		return p.write(ctx, pages)
+	}
 	budget := 0
 	if !now.Before(p.nextBatch) {
 		budget = int(min(max(p.cfg.MoveRate/batchesPerSecond, 1), maxBatch))
 	}
-	nodes, shards := p.problem(s)
+	nodes, shards := p.problem(s, true)
 	p.expire(s, shards, now)
-	p.placer.Spread = p.runningGroups() >= manyGroups
 	slots, moves := p.placer.Place(nodes, shards, budget)
 	if moves > 0 {
 		p.nextBatch = now.Add(time.Duration(float64(moves) / p.cfg.MoveRate * float64(time.Second)))
 	}
-	return p.write(ctx, p.changedPages(s, slots))
+	pages := p.changedPages(s, slots)
+	if p.rested = 0; budget > 0 && len(pages) == 0 {
+		p.rested = s.fleetStamp
+		p.summarize(s)
+	}
+	return p.write(ctx, pages)
+}
+
+// extend plans only the pages that have changed, so that the cost of an Add does not grow with the group.
+// It returns false unless the plan was at rest, and no shard that has a node needs to move.
+func (p *planner) extend(s *state, now time.Time) (pages []kv.Entry, ok bool) {
+	if p.rested != s.fleetStamp {
+		return nil, false
+	}
+	for _, end := range p.graces {
+		if !now.Before(end) {
+			return nil, false
+		}
+	}
+	nodes, shards := p.problem(s, false)
+	if slices.ContainsFunc(shards, func(sh placement.Shard) bool { return p.startsGrace(s, &sh) }) {
+		return nil, false
+	}
+	rest := placement.Summary{}
+	for i, summary := range p.summaries {
+		if summary.stamp == s.stamps[i] {
+			rest.Merge(summary.Summary)
+		}
+	}
+	slots, ok := p.placer.Extend(nodes, shards, rest)
+	if !ok {
+		return nil, false
+	}
+	if pages = p.changedPages(s, slots); len(pages) == 0 {
+		p.summarize(s)
+	}
+	return pages, true
+}
+
+// startsGrace reports whether a shard has a home or a detour that expire has not seen yet.
+func (p *planner) startsGrace(s *state, sh *placement.Shard) bool {
+	return sh.Home != "" && !s.members[sh.Home].takesShards() && p.graces[grace{node: sh.Home}].IsZero() ||
+		sh.Detour != "" && p.graces[grace{sh.Detour, sh.Name}].IsZero()
+}
+
+// summarize records the pages of the last problem, which must have needed no change.
+func (p *planner) summarize(s *state) {
+	for _, span := range p.spans {
+		p.summaries[span.page] = pageSummary{placement.Summarize(p.shards[span.start:span.end]), s.stamps[span.page]}
+	}
 }
 
 // expire forgets the homes and detours whose grace time is over.
@@ -154,28 +223,47 @@ func (p *planner) write(ctx context.Context, pages []kv.Entry) error {
 	return nil
 }
 
-// problem returns the input of [placement.Placer.Place]. The shards are ordered by page, so that a batch of
-// moves changes few pages: every node has to receive and decode each of them.
-func (p *planner) problem(s *state) (nodes []placement.Node, shards []placement.Shard) {
+// problem returns the input of [placement.Placer.Place], with all pages or with those that have no current
+// summary. The shards are ordered by page, so that a batch of moves changes few pages: every node has to
+// receive and decode each of them.
+func (p *planner) problem(s *state, all bool) (nodes []placement.Node, shards []placement.Shard) {
 	nodes, stuck := p.nodes(s)
-	for i := range p.byPage {
-		p.byPage[i] = p.byPage[i][:0]
-	}
-	names := s.names()
-	for rank, name := range names {
-		i := pageOf(name)
-		p.byPage[i] = append(p.byPage[i], rank)
-	}
-	p.shards = p.shards[:0]
-	for i, ranks := range p.byPage {
-		for _, rank := range ranks {
-			name := names[rank]
-			d, slot := s.defined[name], s.pages[i].slot(name)
-			owner := s.members[slot.Owner()]
-			p.shards = append(p.shards, placement.Shard{Slot: slot, Name: name, Rank: rank, Weight: d.Weight, Labels: d.Labels, Pin: cmp.Or(stuck.stays[name], s.pins[name]), Avoid: stuck.avoids[name], Failed: owner != nil && owner.Troubles[name].GaveUp})
+	p.shards, p.spans = p.shards[:0], p.spans[:0]
+	for i := range pageCount {
+		if !all && p.summaries[i].stamp == s.stamps[i] {
+			continue
 		}
+		start := len(p.shards)
+		for _, name := range p.namesIn(s, i) {
+			d, slot := s.defined[i][name], s.pages[i].slot(name)
+			owner := s.members[slot.Owner()]
+			sh := placement.Shard{
+				Slot: slot, Name: name, Weight: d.Weight, Labels: d.Labels, Pin: cmp.Or(stuck.stays[name], s.pins[name]),
+				Avoid: stuck.avoids[name], Failed: owner != nil && owner.Troubles[name].GaveUp,
+			}
+			if s.count > 0 {
+				sh.Rank = indexOf(name)
+			}
+			p.shards = append(p.shards, sh)
+		}
+		p.spans = append(p.spans, span{i, start, len(p.shards)})
 	}
 	return nodes, p.shards
+}
+
+// namesIn returns the shards of a page, in order.
+func (p *planner) namesIn(s *state, page int) []string {
+	if s.count == 0 {
+		return slices.Sorted(maps.Keys(s.defined[page]))
+	}
+	if p.count != s.count {
+		p.count, p.numbers = s.count, [pageCount][]string{}
+		for _, name := range s.numbers {
+			i := pageOf(name)
+			p.numbers[i] = append(p.numbers[i], name)
+		}
+	}
+	return p.numbers[page]
 }
 
 // nodes returns the nodes that take shards, and what their stuck functions mean for single shards.
@@ -196,21 +284,19 @@ func (p *planner) nodes(s *state) (nodes []placement.Node, stuck obstacles) {
 // changedPages returns the pages that differ from the stored ones, each with the revision that it replaces.
 // The slots are in the order of the last problem.
 func (p *planner) changedPages(s *state, slots []placement.Slot) (pages []kv.Entry) {
-	end := 0
-	for n, ranks := range p.byPage {
-		old, start := s.pages[n], end
-		end += len(ranks)
-		if len(ranks) == len(old.slots) && slices.EqualFunc(p.shards[start:end], slots[start:end], func(sh placement.Shard, slot placement.Slot) bool {
+	for _, span := range p.spans {
+		old, start, end := s.pages[span.page], span.start, span.end
+		if end-start == len(old.slots) && slices.EqualFunc(p.shards[start:end], slots[start:end], func(sh placement.Shard, slot placement.Slot) bool {
 			stored := old.slots[sh.Name]
 			return stored != nil && *stored == slot
 		}) {
 			continue
 		}
-		next := make(map[string]*placement.Slot, len(ranks))
+		next := make(map[string]*placement.Slot, end-start)
 		for i := start; i < end; i++ {
 			next[p.shards[i].Name] = &slots[i]
 		}
-		pages = append(pages, kv.Entry{Key: pageKey(n), Value: encodePage(next), Rev: old.rev})
+		pages = append(pages, kv.Entry{Key: pageKey(span.page), Value: encodePage(next), Rev: old.rev})
 	}
 	return pages
 }

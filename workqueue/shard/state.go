@@ -22,7 +22,7 @@ type state struct {
 	count   int
 	numbers []string // the names of numbered shards
 
-	defined map[string]definition
+	defined [pageCount]map[string]definition // by page, so that a change copies few of them
 	members map[string]*member
 	pins    map[string]string
 	drained map[string]bool
@@ -30,6 +30,8 @@ type state struct {
 
 	// stamps change whenever the assignee of a shard in that page may have changed.
 	stamps [pageCount]uint64
+	// fleetStamp changes with every record that can affect the placement of shards in any page.
+	fleetStamp uint64
 }
 
 // lastStamp numbers the states. Unlike revisions, stamps also cover deletions and reloaded views.
@@ -38,23 +40,20 @@ var lastStamp atomic.Uint64
 // with returns the state after some changes. An entry with revision 0 deletes its key.
 func (s *state) with(changes []kv.Entry) *state {
 	next, stamp := *s, lastStamp.Add(1)
-	next.defined = updated(s.defined, shardDir, changes)
+	next.define(changes, stamp)
 	next.members = updated(s.members, memberDir, changes)
 	next.pins = updated(s.pins, pinDir, changes)
 	next.drained = updated(s.drained, drainDir, changes)
 	for _, e := range changes {
+		if !strings.HasPrefix(e.Key, planDir) && !strings.HasPrefix(e.Key, shardDir) {
+			next.fleetStamp = stamp
+		}
 		if name, ok := strings.CutPrefix(e.Key, memberDir); ok && next.members[name] != nil {
 			next.members[name].joined = e.Created
 		} else if number, ok := strings.CutPrefix(e.Key, planDir); ok {
 			if i := indexOf(number); i >= 0 && i < pageCount {
 				next.pages[i], next.stamps[i] = decodePage(e), stamp
 			}
-		} else if name, ok := strings.CutPrefix(e.Key, shardDir); ok {
-			if d, ok := next.defined[name]; ok {
-				d.created = e.Created
-				next.defined[name] = d
-			}
-			next.stamps[pageOf(name)] = stamp
 		} else if e.Key == specKey {
 			next.specRev = e.Rev
 			next.count, next.specErr = decodeSpec(e)
@@ -65,6 +64,38 @@ func (s *state) with(changes []kv.Entry) *state {
 		}
 	}
 	return &next
+}
+
+// define applies the changes of definitions to copies of their pages. An unreadable one counts as deleted.
+func (s *state) define(changes []kv.Entry, stamp uint64) {
+	for _, e := range changes {
+		name, ok := strings.CutPrefix(e.Key, shardDir)
+		if !ok || name == "" {
+			continue
+		}
+		i := pageOf(name)
+		if s.stamps[i] != stamp {
+			s.defined[i], s.stamps[i] = maps.Clone(s.defined[i]), stamp
+		}
+		if s.defined[i] == nil {
+			s.defined[i] = map[string]definition{}
+		}
+		var d *Definition
+		if json.Unmarshal(e.Value, &d) == nil && d != nil {
+			s.defined[i][name] = definition{*d, e.Created}
+		} else {
+			delete(s.defined[i], name)
+		}
+	}
+}
+
+func (s *state) definition(shard string) definition { return s.defined[pageOf(shard)][shard] }
+
+func (s *state) definitions() (n int) {
+	for _, page := range s.defined {
+		n += len(page)
+	}
+	return n
 }
 
 // updated applies the changes in dir to a copy of records. An unreadable record counts as deleted.
@@ -122,7 +153,12 @@ func (s *state) names() []string {
 	if s.count > 0 {
 		return s.numbers
 	}
-	return slices.Sorted(maps.Keys(s.defined))
+	names := make([]string, 0, s.definitions())
+	for _, page := range s.defined {
+		names = slices.AppendSeq(names, maps.Keys(page))
+	}
+	slices.Sort(names)
+	return names
 }
 
 func (s *state) has(shard string) bool {
@@ -130,7 +166,7 @@ func (s *state) has(shard string) bool {
 		i := indexOf(shard)
 		return i >= 0 && i < s.count
 	}
-	_, ok := s.defined[shard]
+	_, ok := s.defined[pageOf(shard)][shard]
 	return ok
 }
 
@@ -139,7 +175,7 @@ func (s *state) created(shard string) kv.Rev {
 	if s.count > 0 {
 		return 0
 	}
-	return s.defined[shard].created
+	return s.definition(shard).created
 }
 
 // assignee returns the node that the plan gives a shard to. It may have gone since.

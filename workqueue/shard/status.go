@@ -110,7 +110,7 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 }
 
 func (s *state) info(name string, holder command.Owner, reporter string) Info {
-	d := s.defined[name]
+	d := s.definition(name)
 	info := Info{Name: name, Pin: s.pins[name], Weight: max(d.Weight, 1), Labels: d.Labels, Reporter: reporter}
 	if node := s.assignee(name); s.members[node] != nil {
 		info.Assigned = node

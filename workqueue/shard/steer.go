@@ -63,7 +63,7 @@ func (s *state) checkTarget(shard, node string) error {
 		return noMember(node)
 	case s.drained[node]:
 		return invalid("node %s is drained: undrain it first", display.Quote(node))
-	case m.Excluded || !placement.Matches(m.Labels, s.defined[shard].Labels):
+	case m.Excluded || !placement.Matches(m.Labels, s.definition(shard).Labels):
 		return invalid("node %s lacks the labels that %s needs", display.Quote(node), display.Quote(shard))
 	}
 	return nil

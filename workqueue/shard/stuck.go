@@ -79,7 +79,7 @@ func (o obstacles) add(s *state, n *placement.Node) {
 				overdue = append(overdue, shard)
 			}
 		case m.Cap == 0:
-		case s.has(shard) && placement.Matches(m.Labels, s.defined[shard].Labels):
+		case s.has(shard) && placement.Matches(m.Labels, s.definition(shard).Labels):
 			o.stays[shard] = n.Name
 		default:
 			n.Used++

@@ -64,7 +64,10 @@ func (g *Group) Run(ctx context.Context, fn func(context.Context, *Shard) error)
 	w := &worker{
 		Group: g, fn: fn, acquiring: newWindow(), releasing: newWindow(),
 		capacity: make(chan struct{}, cmp.Or(g.cfg.MaxPerNode, 2*MaxShards)),
-		runners:  map[string]*runner{}, troubles: map[*runner]trouble{},
+		troubles: map[*runner]trouble{},
+	}
+	for i := range w.runners {
+		w.runners[i] = map[string]*runner{}
 	}
 	w.active, w.stop = context.WithCancelCause(ctx)
 	g.worker.Store(w)
@@ -98,10 +101,11 @@ type worker struct {
 	started, exited, troubled broadcast
 
 	mu         sync.Mutex
-	runners    map[string]*runner // also those of earlier terms, until their functions return or are abandoned
-	unfinished int                // runners, including the abandoned ones
+	runners    [pageCount]map[string]*runner // also those of earlier terms, until their functions return or are abandoned
+	unfinished int                           // runners, including the abandoned ones
 	troubles   map[*runner]trouble
 	reconciled [pageCount]uint64 // the stamps of the pages that the runners agree with
+	term       *term             // likewise
 }
 
 func (w *worker) stopWithNode() {
@@ -215,22 +219,28 @@ func (w *worker) beginTerm(sess *session.Session, s *state) *term {
 func (w *worker) reconcile(s *state, t *term, start bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for name, r := range w.runners {
-		if r.term != t || t.specRev != s.specRev || r.created != s.created(name) {
-			r.assign("")
-		} else if w.reconciled[r.page] != s.stamps[r.page] {
-			r.assign(s.assignee(name))
-		}
+	if w.term != t {
+		w.term, w.reconciled = t, [pageCount]uint64{}
 	}
 	for i, stamp := range s.stamps {
-		if w.reconciled[i] == stamp || !start {
+		if w.reconciled[i] == stamp && stamp != 0 {
+			continue
+		}
+		for name, r := range w.runners[i] {
+			if r.term != t || t.specRev != s.specRev || r.created != s.created(name) {
+				r.assign("")
+			} else {
+				r.assign(s.assignee(name))
+			}
+		}
+		if !start {
 			continue
 		}
 		w.reconciled[i] = stamp
 		for _, name := range s.pages[i].shardsOf(w.host.Name()) {
-			if w.runners[name] == nil && s.has(name) {
+			if w.runners[i][name] == nil && s.has(name) {
 				r := newRunner(w, t, s, name)
-				w.runners[name] = r
+				w.runners[i][name] = r
 				w.unfinished++
 				w.tasks.Go(func() { r.run(); w.forget(r) })
 			}
@@ -250,8 +260,8 @@ func (w *worker) forget(r *runner) {
 
 // unlist lets reconcile start another runner for r's shard. w.mu is held.
 func (w *worker) unlist(r *runner) {
-	if w.runners[r.name] == r {
-		delete(w.runners, r.name)
+	if w.runners[r.page][r.name] == r {
+		delete(w.runners[r.page], r.name)
 		w.reconciled[r.page] = 0
 	}
 }

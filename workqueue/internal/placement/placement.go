@@ -18,6 +18,8 @@ type Node struct {
 	Drained bool // it keeps only the shards that no other node can take
 	Used    int  // places under Cap that something other than the given shards takes
 	Overdue int  // further places that are given out only if shards would otherwise wait
+
+	load int64 // of the shards that it is going to have, including those of a Summary
 }
 
 // Matches reports whether have contains all labels of want.
@@ -58,7 +60,7 @@ type Shard struct {
 	Pin    string            // the node that runs it whenever it can
 	Avoid  []string          // nodes that get it only if shards would otherwise wait, or by Pin
 	Failed bool              // its owner has given up on it
-	Rank   int               // among equal shards, the lowest gets a node first
+	Rank   int               // among equal shards, the lowest gets a node first, and then the first by name
 }
 
 // Placer keeps memory, but no decisions, between placements. The zero value is ready to use.
@@ -120,7 +122,6 @@ func (pl *Placer) fill(nodes []Node, shards []Shard, strict bool) (p *problem, w
 type bin struct {
 	Node
 	index  int
-	load   int64
 	items  []*item
 	guests int // shards on a detour to this node
 }
@@ -247,7 +248,9 @@ func (p *problem) assign() {
 			open = append(open, &p.items[i])
 		}
 	}
-	slices.SortStableFunc(open, func(a, b *item) int { return cmp.Or(a.choices-b.choices, b.Weight-a.Weight, a.Rank-b.Rank) })
+	slices.SortStableFunc(open, func(a, b *item) int {
+		return cmp.Or(a.choices-b.choices, b.Weight-a.Weight, a.Rank-b.Rank, cmp.Compare(a.Name, b.Name))
+	})
 	for _, it := range open {
 		to := p.cheapest(it)
 		if to == nil && !it.full {
