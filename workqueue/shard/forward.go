@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 )
 
+var errRepeated = errors.New("the owner refused the repeat of a request whose first attempt it may have handled")
+
 // forward sends a request to the owner of its shard. Both bodies are streamed, at the same time.
 func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination) {
 	control, body := http.NewResponseController(w), &forwardedBody{ReadCloser: r.Body}
@@ -39,11 +41,14 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			}
 		}
 	})
-	var connected atomic.Bool // a transport may dial again after it has sent the request
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	var attempts atomic.Int32 // a transport may connect again after it has sent the request
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { attempts.Add(1) }}
 	proxy := httputil.ReverseProxy{
 		Transport: h.transport,
 		ModifyResponse: func(res *http.Response) error {
+			if res.StatusCode == http.StatusServiceUnavailable && attempts.Load() > 1 {
+				return errRepeated
+			}
 			if res.StatusCode != http.StatusSwitchingProtocols {
 				keepBody(res.Header)
 				res.Body = &flushingBody{ReadCloser: res.Body, client: control, due: res.ContentLength < 0}
@@ -73,7 +78,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			h.group.warn("cannot forward a request to the owner of its shard", err)
 			keepBody(w.Header())
-			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && !connected.Load() {
+			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && attempts.Load() == 0 {
 				unavailable(w)
 				return
 			}

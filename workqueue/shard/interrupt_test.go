@@ -3,11 +3,14 @@ package shard_test
 import (
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 // forEachRoute runs a test against n0, which owns the shard, and n1, which forwards, with and without
@@ -137,5 +140,18 @@ func TestAResponseThatBreaksOffFailsBehindAMiddlewareThatRecovers(t *testing.T) 
 		time.AfterFunc(time.Second, func() { w.crash(0) })
 		_, _, err := w.get(f.Context(), 1, "/key")
 		require.Error(f, err)
+	})
+}
+
+func TestARequestThatTheTransportRepeatsDoesNotPassForUnhandled(t *testing.T) {
+	repeating := roundTripper(func(r *http.Request) (*http.Response, error) {
+		for range 2 {
+			httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{})
+		}
+		return &http.Response{StatusCode: http.StatusServiceUnavailable, Body: http.NoBody}, nil
+	})
+	inFleet(t, 2, shard.Config{Count: 1, Addr: ":8000", Transport: repeating}, func(f *fleet) {
+		f.start(1)
+		require.Equal(f, http.StatusBadGateway, statusOf(f.Context(), f.open(0, f.cfg), "/", nil))
 	})
 }

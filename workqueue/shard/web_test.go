@@ -73,13 +73,14 @@ func (w *web) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	return nil, &net.OpError{Op: "dial", Err: net.ErrClosed}
 }
 
-// get sends a request to a node, and reads the whole response.
+// get sends a request to a node, and reads the whole response. It uses a new connection, on which
+// net/http does not repeat a request.
 func (w *web) get(ctx context.Context, node int, path string) (status int, body string, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+webAddr(node)+path, nil)
 	if err != nil {
 		return 0, "", err
 	}
-	res, err := w.RoundTrip(r)
+	res, err := (&http.Transport{DialContext: w.dial, DisableKeepAlives: true}).RoundTrip(r)
 	if err != nil {
 		return 0, "", err
 	}
