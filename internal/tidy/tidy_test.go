@@ -328,6 +328,7 @@ var banned = map[string][]string{
 var unwinds = map[string]string{
 	"internal/bugtest/bugtest.go":  "only tests import it, and the state machine recovers",
 	"workqueue/forkjoin/future.go": "whoever calls Join is unwound up to Run, which returns an error",
+	"workqueue/shard/exchange.go":  "only under an http.Server, which recovers: it is how net/http aborts a response",
 }
 
 // bent lists files that do what is banned, with the reason.
