@@ -1,8 +1,12 @@
+//go:build unix
+
 package shard_test
 
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,7 +18,7 @@ import (
 )
 
 // BenchmarkAdd adds one shard to a running group on three nodes, and waits until it has started. Use
-// -benchtime 100x, so that the group keeps about its size, and -cpu 1, so that the time is that of all nodes.
+// -benchtime 100x, so that the group keeps about its size. The metric cpu-ms/op is that of all nodes.
 func BenchmarkAdd(b *testing.B) {
 	for _, size := range []int{100, 20_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -48,10 +52,19 @@ func BenchmarkAdd(b *testing.B) {
 				}
 			}
 			add(size)
+			runtime.GC() // of the setup
 			b.ReportAllocs()
+			before := cpuTime(b)
 			for b.Loop() {
 				add(1)
 			}
+			b.ReportMetric((cpuTime(b)-before).Seconds()*1000/float64(b.N), "cpu-ms/op")
 		})
 	}
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
