@@ -13,17 +13,26 @@ import (
 
 const (
 	statementTimeout = 20 * time.Second
-	cancelGrace      = time.Second // for a driver to return after its context has ended
-	maxRunning       = 16          // statements of one handle, including abandoned ones
+	finishGrace      = 250 * time.Millisecond // for a statement to finish before it is cancelled
+	cancelGrace      = time.Second            // for a driver to return after its context has ended
+	maxRunning       = 16                     // statements of one handle, including abandoned ones
 )
 
 var errSilent = fmt.Errorf("the database has not answered for %v, or its pool has no free connection: %w", statementTimeout, context.DeadlineExceeded)
 
 // bounded calls fn with a time limit, and abandons it if it ignores that, as lib/pq does on a silent
 // connection. Every statement of a relay is safe however late it takes effect.
+//
+// A statement may finish for a moment after ctx has ended. Cancelling it costs a connection, and
+// a cancel request can crash PgBouncer 1.18.
 func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, error)) (none T, _ error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, statementTimeout, errSilent)
 	defer cancel()
+	if ctx.Err() != nil {
+		return none, context.Cause(ctx)
+	}
+	statement, interrupt := context.WithCancel(context.WithoutCancel(ctx))
+	defer interrupt()
 	select {
 	case t.running <- struct{}{}:
 	case <-ctx.Done():
@@ -33,7 +42,7 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 	var err error
 	done := make(chan struct{})
 	go func() {
-		result, err = fn(ctx)
+		result, err = fn(statement)
 		<-t.running
 		close(done)
 	}()
@@ -41,6 +50,8 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 	case <-done:
 		return result, cmp.Or(context.Cause(ctx), err)
 	case <-ctx.Done():
+		sleep(statement, finishGrace, done)
+		interrupt()
 		sleep(context.WithoutCancel(ctx), cancelGrace, done)
 		return none, context.Cause(ctx)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -20,5 +21,23 @@ func TestOnlySoManyStatementsThatIgnoreTheirContextAreAbandoned(t *testing.T) {
 			require.ErrorIs(t, err, errSilent)
 		}
 		require.Len(t, begun, maxRunning)
+	})
+}
+
+func TestAShortStatementIsNotCancelledWithItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &table{running: make(chan struct{}, maxRunning)}
+		for took, want := range map[time.Duration]error{finishGrace / 2: nil, 2 * finishGrace: context.Canceled} {
+			caller, cancel := context.WithCancel(t.Context())
+			var seen error
+			_, err := bounded(caller, table, func(ctx context.Context) (int, error) {
+				cancel()
+				sleep(ctx, took, nil)
+				seen = ctx.Err()
+				return 0, nil
+			})
+			require.ErrorIs(t, err, context.Canceled)
+			require.Equal(t, want, seen)
+		}
 	})
 }

@@ -14,8 +14,9 @@ import (
 func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 	t.Parallel()
 	m, source := meteredMariaDB, outboxSource{"mysql", os.Getenv("CLATTER_SQL")}
-	if !onMariaDB() {
-		m, source = meteredPostgreSQL, outboxSources(t)["pgx"]
+	if !onMariaDB() { // a server of its own, because the open transactions of other tests would add reads of dead rows
+		d := pgDatabase{hosts: pgControl(t, "pg_start", pgName(), "-F -c autovacuum=off")[0], name: "app"}
+		m, source = meteredPostgreSQL, outboxSource{"pgx", d.dsn("pgx", "app")}
 	}
 	m.Open = func(t *testing.T) (*node.Node, *sql.DB) {
 		db := source.open(t)
@@ -25,10 +26,9 @@ func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 	sqlsuite.CheckCost(t, m)
 }
 
-// The pages show a scan that an index filters by itself, which counts no rows. An open transaction of
-// another test keeps dead rows from being skipped, and is part of the limits.
+// The pages show a scan that an index filters by itself, which counts no rows.
 var meteredPostgreSQL = sqlsuite.Metered{
-	Freeze:  []string{"ALTER TABLE %s SET (autovacuum_enabled = off, vacuum_truncate = off)"},
+	Freeze:  []string{"ALTER TABLE %s SET (vacuum_truncate = off)"},
 	Analyze: []string{"VACUUM ANALYZE %s"},
 	Meters: []sqlsuite.Meter{
 		{Unit: "rows", Limit: 10, Total: pgCounter(`SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)
