@@ -167,14 +167,22 @@ func TestAGroupEndsWhenItsHungMemberIsCancelled(t *testing.T) {
 					q = qs[0]
 				}
 				defer stop()
-				defer close(release)
+				finish := sync.OnceFunc(func() { close(release) })
+				defer finish()
 				g, err := q.OpenGroup(t.Context(), load{})
 				require.NoError(t, err)
 				id := submitLoad(t, q, 1, append(slices.Clip(opts), InGroup(g))...)
 				require.NoError(t, q.CloseGroup(t.Context(), g.ID))
 				pass(time.Second)
 				require.NoError(t, q.Cancel(t.Context(), id, "hung"))
-				requireSettled(t, q, 70*time.Second, 1)
+				if opts != nil { // the key is kept for as long as the handler runs
+					pass(2 * time.Minute)
+					stats, err := q.Stats(t.Context())
+					require.NoError(t, err)
+					require.Zero(t, stats.Done)
+					finish()
+				}
+				requireSettled(t, q, 20*time.Second, 1)
 			})
 		}
 	}

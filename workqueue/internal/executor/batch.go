@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -182,7 +183,7 @@ func (b *Batch) Hung(running context.Context, jobs []*Job, cause error, lost boo
 	case !x.Options.Durable:
 		return false
 	case lost:
-	case errors.Is(cause, queuetype.ErrCancelled) && !x.holdOrderKeys(running, jobs...), !x.holdOnlySlot(running, jobs[0]):
+	case !x.holdOnlySlot(running, jobs[0]), errors.Is(cause, queuetype.ErrCancelled) && slices.ContainsFunc(jobs, ordered):
 		return false
 	}
 	x.markHung(true, chosen)

@@ -20,10 +20,6 @@ const (
 	// maxExtraWorkers limits the extra workers of a pool, unless the pool is so large that it needs
 	// more to hang maxHungPerTask times over.
 	maxExtraWorkers = 1024
-
-	// orderKeyLeases is for how many leases a cancelled task keeps its order key while its handler runs.
-	// A handler that is only slow to stop must not overlap with the next task of the key.
-	orderKeyLeases = 6
 )
 
 // hang is the state of a hung handler. Executor.mu guards it.
@@ -90,8 +86,8 @@ func (x *Executor) TimedOut(j *Job) error {
 }
 
 // WatchCancelled watches the handler of a job whose context has just ended while the node keeps the
-// job. If it hangs, a durable claim is released as after a timeout, because the task's group and order
-// key wait for that. A batch watches its own handler, which may go on for the sake of its other tasks.
+// job. If it hangs, a durable claim without an order key is released as after a timeout, because the task's
+// group waits for that. A batch watches its own handler, which may go on for the sake of its other tasks.
 func (x *Executor) WatchCancelled(j *Job) {
 	time.AfterFunc(x.Options.Lease, func() {
 		chosen := func(w *worker, running *Job) bool { return running == j && w.pool.batch == nil }
@@ -99,7 +95,7 @@ func (x *Executor) WatchCancelled(j *Job) {
 			return
 		}
 		x.env.Go(func() {
-			if x.holdOrderKeys(x.env.Ctx, j) && x.holdOnlySlot(x.env.Ctx, j) {
+			if x.holdOnlySlot(x.env.Ctx, j) && !ordered(j) {
 				x.markHung(true, chosen)
 				x.Metrics.Ended(recorder.Interrupted, 1)
 				x.Source.End(j, Outcome{End: Snooze})
@@ -108,19 +104,9 @@ func (x *Executor) WatchCancelled(j *Job) {
 	})
 }
 
-// holdOrderKeys waits for the rest of orderKeyLeases if one of the hung, cancelled jobs has an order key.
-// It reports false if running has ended.
-func (x *Executor) holdOrderKeys(running context.Context, jobs ...*Job) bool {
-	if slices.ContainsFunc(jobs, func(j *Job) bool { return j.OrderKey != "" }) {
-		for range orderKeyLeases - 1 {
-			select {
-			case <-time.After(x.Options.Lease):
-			case <-running.Done():
-			}
-		}
-	}
-	return running.Err() == nil
-}
+// ordered reports whether a job has an order key. After a cancellation, the next task of that key starts
+// only when the handler has returned.
+func ordered(j *Job) bool { return j.OrderKey != "" }
 
 // WatchLost watches the handlers whose claims have just ended with their owner.
 func (x *Executor) WatchLost(owner Owner) {
