@@ -132,9 +132,12 @@ func (e *Evidence) missingMember(voters []Report) string {
 
 // remaining returns the longest of the waits that apply.
 func (e *Evidence) remaining(voters []Report, silent string) Wait {
-	lease := e.Lease
+	lease, quiet := e.Lease, e.Waited
 	for _, r := range voters {
 		lease = max(lease, r.Lease)
+		if r.Leaderless > 0 { // it may have had a leader between two censuses
+			quiet = min(quiet, r.Leaderless)
+		}
 	}
 	waits := []Wait{{}}
 	switch b := e.Bootstrap; {
@@ -143,7 +146,7 @@ func (e *Evidence) remaining(voters []Report, silent string) Wait {
 	case b != nil && (!b.Durable || b.Multicast):
 		waits = append(waits, Wait{b.CallWindow - e.Waited, "calls from nodes that Join does not list"})
 	case b == nil && len(voters) > 0:
-		waits = append(waits, Wait{lease - e.Waited, "the leases of the lost voters to expire"})
+		waits = append(waits, Wait{lease - quiet, "the leases of the lost voters to expire"})
 	}
 	if c := e.Claim; c != nil && c.Held {
 		waits = append(waits, Wait{max(ClaimSilence, c.Overrun()+max(lease, c.Lease)) - c.Silent, "the previous cluster, which left no final backup, to stay silent until its leases have expired"})

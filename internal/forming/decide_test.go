@@ -2,6 +2,7 @@ package forming
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -54,4 +55,18 @@ func TestAnyDoubtPreventsARevival(t *testing.T) {
 		_, err := Decide(Evidence{Nodes: reports})
 		require.ErrorContains(t, err, why)
 	}
+}
+
+// A node can join a group, get a lease and lose its leader again between two censuses.
+func TestTheWaitCountsFromTheLastLeaderOfAnyNode(t *testing.T) {
+	e := Evidence{Nodes: lostMajority(), Lease: 11 * time.Second, Waited: time.Minute}
+	e.Nodes[0].Leaderless = time.Second
+	_, err := Decide(e)
+	var wait *Wait
+	require.ErrorAs(t, err, &wait)
+	require.Equal(t, 10*time.Second, wait.Left)
+
+	e.Nodes[0].Leaderless = e.Lease
+	_, err = Decide(e)
+	require.NoError(t, err)
 }

@@ -88,6 +88,9 @@ func (m *model) report(i int, seeds []string) forming.Report {
 		Source: forming.FromPeer, Voters: make([][]uint64, 1), Members: make([]forming.Process, 0, m.nodes),
 		Term: forming.FirstTerm(m.id(n.group).Epoch), Lease: duration(m.ownLease()), Generation: uint64(n.generation),
 	}
+	if n.leaderless < m.horizon() {
+		r.Leaderless = max(duration(n.leaderless), time.Nanosecond)
+	}
 	if n.replica {
 		r.Source, r.Index, r.Lease, r.Unseeded = forming.FromReplica, uint64(n.index), duration(m.lease()), !m.hasState(i)
 	}

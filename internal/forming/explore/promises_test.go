@@ -118,6 +118,9 @@ func (m *model) checkYield(i int, nodes set, other uint8) {
 	if own.origin != 0 && own.origin == winner.origin && m.led(g).has(i) {
 		m.promise(winner.generation >= m.node[i].generation, "of one lineage, the later generation stays")
 	}
+	if own.origin != 0 && !m.hasState(i) {
+		return // the node never got the group's state, so it gives up nothing
+	}
 	if replicas := m.in(g) & m.where(func(n *node) bool { return n.replica }); replicas != 0 && replicas&^nodes == 0 {
 		m.promise(winner.yielded != g, "of two groups, at most one gives way")
 		own.yielded = other
