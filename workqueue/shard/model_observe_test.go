@@ -141,6 +141,9 @@ func (m *model) checkStart(c *modelCall) {
 	}
 	cfg, running := m.configs[c.process.node], 1
 	for other := range m.busy {
+		if other.request && other.Shard == c.Shard && other.live() {
+			continue // a request can overtake the start of its function
+		}
 		if other.process == c.process && other.live() && !other.request {
 			running++
 		}
