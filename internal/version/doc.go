@@ -55,6 +55,7 @@
 //   - A large CancelAll or Purge may start some of its tasks, or leave them dead.
 //   - Lowering a queue's rate may release a burst, and Filter.Key ignores the unique keys of dead tasks.
 //   - A durable task may wait for its batch beyond its deadline.
+//   - A key that Resize takes to another shard may get a lower token than it had.
 //   - At version 3, a restore that a node of the third release sends may be refused if the backup has
 //     a schedule. Send it from a newer node.
 //
