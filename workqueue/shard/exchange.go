@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -32,10 +33,11 @@ type exchange struct {
 	reads, writes sync.WaitGroup // those goroutines
 
 	mu               sync.Mutex
-	reading, writing int  // operations in progress
-	begun            bool // w has a status
-	evident          bool // the client can tell whether the response is complete; see isEvident
-	broken           bool // an operation was refused or cut off
+	reading, writing int   // operations in progress
+	begun            bool  // w has a status
+	evident          bool  // it can be told whether the response is complete; see owed
+	missing          int64 // the bytes that an evident response still lacks
+	broken           bool  // an operation was refused or cut off
 	hijacked, done   bool
 }
 
@@ -54,7 +56,7 @@ func serveExchange(c *call, w http.ResponseWriter, r *http.Request, next http.Ha
 		return c.ctx.Err() != nil
 	}()
 	x.mu.Lock()
-	begun, complete := x.begun, x.hijacked || x.begun && x.evident && !x.broken
+	begun, complete := x.begun, x.hijacked || x.begun && x.evident && !x.broken && (x.missing <= 0 || r.Method == http.MethodHead)
 	x.mu.Unlock()
 	switch {
 	case !interrupted || complete:
@@ -104,10 +106,14 @@ func breakConnection(w http.ResponseWriter) bool {
 	return err == nil
 }
 
-// isEvident reports whether a client would notice that the handler stopped early: the status is no
-// success, or the length of the body is known.
-func isEvident(status int, h http.Header) bool {
-	return status >= http.StatusMultipleChoices || status == http.StatusNoContent || h.Get("Content-Length") != ""
+// owed returns how many bytes a response needs to be complete, if that is known. One that is no success
+// needs none. The bytes must be counted here, because a middleware that compresses drops Content-Length.
+func owed(status int, h http.Header) (length int64, known bool) {
+	if status >= http.StatusMultipleChoices || status == http.StatusNoContent {
+		return 0, true
+	}
+	length, err := strconv.ParseInt(h.Get("Content-Length"), 10, 64)
+	return length, err == nil
 }
 
 func (x *exchange) finish() {
@@ -136,7 +142,7 @@ func (x *exchange) begin(status int) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.begun && !x.broken && x.call.cutOff.Err() == nil {
-		x.evident = isEvident(status, x.w.Header())
+		x.missing, x.evident = owed(status, x.w.Header())
 		x.begun = x.evident || x.call.ctx.Err() == nil
 	}
 	x.broken = x.broken || !x.begun
@@ -182,7 +188,11 @@ func (x *exchange) write(status int, op func() (int, error)) (int, error) {
 	if informational := status < http.StatusOK && status != http.StatusSwitchingProtocols; !informational && !x.begin(status) {
 		return 0, errInterrupted
 	}
-	return x.do(&x.writing, &x.writes, op)
+	n, err := x.do(&x.writing, &x.writes, op)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.missing -= int64(n)
+	return n, err
 }
 
 func (x *exchange) Header() http.Header {

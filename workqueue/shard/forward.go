@@ -52,7 +52,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			if res.StatusCode != http.StatusSwitchingProtocols {
 				keepBody(res.Header)
 				res.Body = &flushingBody{ReadCloser: res.Body, client: control, due: res.ContentLength < 0}
-				res.ContentLength = 0 // otherwise the proxy flushes too; the header stays
+				res.ContentLength = 0 // spares the proxy its timer for flushing; the header stays
 			}
 			return nil
 		},
@@ -96,7 +96,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			breakConnection(w)
 		}
 	}()
-	proxy.ServeHTTP(w, out)
+	proxy.ServeHTTP(unflushed{w}, out)
 	aborted = false
 }
 
@@ -124,6 +124,13 @@ func (b *forwardedBody) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// unflushed ignores the proxy's flushes, which come from another goroutine than those of flushingBody.
+type unflushed struct{ http.ResponseWriter }
+
+func (unflushed) FlushError() error { return nil }
+
+func (w unflushed) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // flushingBody is the body of an owner's response. It passes on what it has read before it waits for more.
 // The proxy would do that only for a response of unknown length.

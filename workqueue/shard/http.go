@@ -28,7 +28,7 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 //
 // A request is interrupted if the function's context ends before next has returned. 250 ms later its reads
 // and writes fail, and a hijacked connection is closed. Its response is delivered only if the status is 204
-// or at least 300, or if it has a Content-Length. Otherwise the client gets 502, or a broken connection.
+// or at least 300, or if it has reached its Content-Length. Otherwise the client gets 502, or a broken connection.
 func (g *Group) Handler(key func(*http.Request) string, next http.Handler) http.Handler {
 	h := &router{group: g, key: key, next: next, transport: g.cfg.Transport}
 	if h.transport == nil {
