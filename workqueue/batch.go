@@ -23,8 +23,9 @@ type Batch struct {
 //
 // ctx ends after the shortest [Timeout] among the tasks, counted from the call. It also ends when a
 // claim is lost, when all tasks are cancelled, and when the workers must stop. A task that fails after
-// ctx has ended because of another task is retried at once, and the attempt does not count. A handler
-// that has not returned one Lease after ctx ended counts as having returned the cause.
+// ctx has ended because of another task is retried at once, and the attempt does not count; with
+// AtMostOnce it is dead. A handler that has not returned one Lease after ctx ended counts as having
+// returned the cause.
 type BatchHandler[T any] func(ctx context.Context, tasks []*BatchTask[T]) error
 
 // BatchTask is a task in a batch. It is valid while its handler runs.
@@ -68,6 +69,9 @@ func (t *BatchTask[T]) Context() context.Context {
 // attempt begins with its batch. A durable task that waits for its batch is claimed, so it counts as
 // running. When ctx ends or the node leaves, such tasks are handed back, and running batches have
 // w.Drain to finish.
+//
+// A batch lasts until the middleware of all its tasks has returned, and Timeout covers only the handler.
+// A middleware that would wait for one task, such as a limiter, should therefore return [Snooze].
 func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, w Workers) error {
 	def(&b.Size, 100)
 	def(&b.Wait, 100*time.Millisecond)

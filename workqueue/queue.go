@@ -282,7 +282,8 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 // ctx of a running handler ends with [ErrCancelled], on whatever node it runs; what it does is
 // not counted. In a durable queue the next task of its OrderKey starts when the handler has
 // returned. Without an OrderKey, a handler that ignores the cancellation delays the task's group by
-// one Lease at most. Errors: [ErrNotFound], also for a finished task; a volatile task can be cancelled
+// one Lease at most, unless it is a batch with other tasks that are not cancelled.
+// Errors: [ErrNotFound], also for a finished task; a volatile task can be cancelled
 // where it was submitted only.
 func (q *Queue[T]) Cancel(ctx context.Context, id TaskID, reason string) error {
 	if err := q.executor.Source.Cancel(ctx, id, check.Truncate(reason, check.MaxText)); err != nil {
