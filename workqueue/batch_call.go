@@ -100,7 +100,13 @@ func (c *batchCall[T]) hangs(running context.Context) bool {
 		return true
 	}
 	c.settleDecided()
-	return c.timeout > 0 && outlasts(running, time.Until(c.began.Add(c.timeout).Add(lease)))
+	return c.overruns(running)
+}
+
+// overruns waits until running ends, or until one Lease after the call's timeout, and reports the latter.
+// Without a timeout it reports false at once.
+func (c *batchCall[T]) overruns(running context.Context) bool {
+	return c.timeout > 0 && outlasts(running, time.Until(c.began.Add(c.timeout).Add(c.executor.Options.Lease)))
 }
 
 // outlasts waits until ctx ends, for d at most, and reports whether it has not.
@@ -121,7 +127,11 @@ func (c *batchCall[T]) giveUp(running context.Context, b *executor.Batch) {
 	}
 	cause := context.Cause(c.ctx)
 	lost := c.executor.Options.Durable && slices.ContainsFunc(jobs, func(j *executor.Job) bool { return durable.ClaimContext(j).Err() != nil })
-	if !b.Hung(running, jobs, cause, lost) {
+	givenUp := b.Hung(running, jobs, cause, lost)
+	if !givenUp && c.executor.Options.Durable && errors.Is(cause, ErrCancelled) && c.overruns(running) {
+		givenUp = b.Hung(running, jobs, ErrTimeout, lost) // order keys outlast a cancellation, but not the timeout
+	}
+	if !givenUp {
 		if !c.executor.Options.Durable {
 			c.settleDecided()
 		}

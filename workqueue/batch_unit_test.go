@@ -3,6 +3,7 @@ package workqueue
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -196,4 +197,32 @@ func TestAHandlerCanBeTestedWithAHandmadeTask(t *testing.T) {
 	require.NoError(t, errors.Join(err, task.Checkpoint(1), task.SetResult(1), task.Context().Err()))
 	task.SetProgress(TaskProgress{})
 	task.SetOutcome(nil)
+}
+
+func TestTimeoutStillFreesTheKeyOfACancelledBatch(t *testing.T) {
+	for _, cancel := range []bool{false, true} {
+		t.Run(fmt.Sprint("cancel=", cancel), func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+				release := make(chan struct{})
+				var ran atomic.Bool
+				q, stop := serveBatches(t, nodes[0], Config{Timeout: time.Minute, MaxAttempts: 1}, Batch{}, Workers{N: 2}, func(_ context.Context, tasks []*BatchTask[load]) error {
+					if tasks[0].Payload.N == 1 {
+						<-release
+					}
+					ran.Store(true)
+					return nil
+				})
+				defer stop()
+				defer close(release)
+				id := submitLoad(t, q, 1, OrderKey("k"))
+				submitLoad(t, q, 2, OrderKey("k"))
+				pass(time.Second)
+				if cancel {
+					require.NoError(t, q.Cancel(t.Context(), id, "hung"))
+				}
+				pass(10 * time.Minute)
+				require.True(t, ran.Load(), "the next task of the key has not run")
+			})
+		})
+	}
 }
