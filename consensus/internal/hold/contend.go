@@ -34,7 +34,7 @@ func contend(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	}
 	// In the queues of several locks the request would block the free ones, so it tries again instead.
 	deadline := time.Now().Add(patience)
-	for pause := recallWait / 32; h == nil && err == nil && res.Code == command.Locked && time.Now().Before(deadline); pause *= 2 {
+	for pause := recallWait / 64; h == nil && err == nil && res.Code == command.Locked && time.Now().Before(deadline); pause *= 2 {
 		select {
 		case <-time.After(min(pause, time.Until(deadline))):
 		case <-ctx.Done():
