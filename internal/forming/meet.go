@@ -107,7 +107,7 @@ func makesRoom(own, other Standing) bool {
 	if own.HasState {
 		return shelters(other, own, NewcomerAge) && clearlyOlder(other, own)
 	}
-	return other.HasState || compareGroups(own.Group, other.Group) > 0
+	return other.HasState || compareGroups(other.Group, own.Group) < 0
 }
 
 // withoutState returns how an unseeded replica gives way. Only a leader knows that its group has no state,
