@@ -19,8 +19,8 @@ func TestDeathsThatNoWorkerDecidesAreLoggedAndCounted(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n, log := loggedNode(t)
 			q := leaveQueue(t, n, "jobs", workqueue.Config{Mode: mode})
-			for _, after := range []time.Duration{1, 3, 4, 5} {
-				_, err := q.Submit(t.Context(), "", workqueue.ExpireAfter(after*time.Second))
+			for _, after := range []time.Duration{time.Second, 3 * time.Second, 4 * time.Second, 5 * time.Second} {
+				_, err := q.Submit(t.Context(), "", workqueue.ExpireAfter(after))
 				require.NoError(t, err)
 			}
 			time.Sleep(15 * time.Second)
