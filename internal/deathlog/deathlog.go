@@ -35,7 +35,7 @@ type Log struct {
 	running bool
 }
 
-// Add records a death and does not block. If it returns true, the caller must call [Log.Run].
+// Add records a death and does not block. If it returns true, the caller must call [Log.Flush] and then [Log.Run].
 func (l *Log) Add(d Death) (start bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,10 +53,10 @@ func (l *Log) Add(d Death) (start bool) {
 	return start
 }
 
-// Run logs what was added, at once and then after each interval. It returns when an interval has
+// Run logs what was added after each interval. It returns when an interval has
 // passed without a death, or when ctx has ended.
 func (l *Log) Run(ctx context.Context, log *slog.Logger) {
-	for l.Flush(log); ; l.Flush(log) {
+	for ; ; l.Flush(log) {
 		select {
 		case <-time.After(interval):
 		case <-ctx.Done():

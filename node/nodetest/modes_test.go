@@ -109,6 +109,7 @@ func TestTasksThatGoWrongAreInTheLog(t *testing.T) {
 			return workqueue.Dead(errors.New("no such customer"))
 		}, workqueue.Workers{N: 1})
 		require.Contains(t, log.String(), "payload of a task is not what")
-		require.Equal(t, 1, strings.Count(log.String(), "no such customer"), "%v", &log)
+		require.Equal(t, 2, strings.Count(log.String(), "no such customer"), "%v", &log)
+		require.Contains(t, log.String(), "others=98", "the second line counts the rest")
 	})
 }

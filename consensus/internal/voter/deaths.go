@@ -17,7 +17,10 @@ func (v *Voter) logDeaths(out *command.Outcome) {
 	for _, d := range out.Deaths {
 		id := "d" + strconv.FormatUint(uint64(d.ID), 16) // as package workqueue shows it
 		if v.deaths.Add(deathlog.Death{Queue: d.Queue, Task: id, Attempt: int(d.Attempts), Cause: d.Cause, Err: d.Err}) {
-			v.spawn(func(ctx context.Context) { v.deaths.Run(ctx, v.cfg.Logger) })
+			v.spawn(func(ctx context.Context) {
+				v.deaths.Flush(v.cfg.Logger)
+				v.deaths.Run(ctx, v.cfg.Logger)
+			})
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
 		outcome = recorder.Dead
 		if x.deaths.Add(deathlog.Death{Queue: x.Name, Task: string(j.ID), Attempt: int(j.Attempt), Cause: "handler", Err: v.Err}) {
 			x.deaths.Flush(x.env.Log) // before anybody has the result
-			x.keepLoggingDeaths()
+			x.env.Go(func() { x.deaths.Run(x.env.Ctx, x.env.Log) })
 		}
 	case interrupted(ctx):
 		outcome = recorder.Interrupted
@@ -49,12 +49,11 @@ func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
 // LogDeath logs a dead task in the background, so a caller may hold a lock. cause is a fixed text.
 func (x *Executor) LogDeath(id queuetype.TaskID, attempt int, cause, err string) {
 	if x.deaths.Add(deathlog.Death{Queue: x.Name, Task: string(id), Attempt: attempt, Cause: cause, Err: err}) {
-		x.keepLoggingDeaths()
+		x.env.Go(func() {
+			x.deaths.Flush(x.env.Log)
+			x.deaths.Run(x.env.Ctx, x.env.Log)
+		})
 	}
-}
-
-func (x *Executor) keepLoggingDeaths() {
-	x.env.Go(func() { x.deaths.Run(x.env.Ctx, x.env.Log) })
 }
 
 // interrupted reports whether an attempt was stopped from outside: by a drain, a cancellation or the
