@@ -42,7 +42,7 @@ func TestForwardedEventsFlushFromOneGoroutine(t *testing.T) {
 				}, func(w http.ResponseWriter, r *http.Request) {
 					w.Header().Set("Content-Type", kind)
 					_ = http.NewResponseController(w).Flush()
-					time.Sleep(time.Millisecond)
+					pass(time.Millisecond)
 					_, _ = io.WriteString(w, "data: x\n\n")
 				})
 				pass(time.Second)

@@ -127,7 +127,7 @@ func (m *model) release(c *modelCall) { m.locked(func() { delete(m.busy, c) }) }
 func (m *model) delayReturn(name string, d time.Duration) {
 	m.locked(func() {
 		for c := range m.busy {
-			if c.Name() == name && !c.request {
+			if c.Name() == name && !c.request && c.ctx.Err() == nil { // otherwise it is waiting already
 				c.delay = d
 			}
 		}
