@@ -104,7 +104,7 @@ func cancelAll(c *call) error {
 func purge(c *call) error {
 	f := c.sweepFilter()
 	_, err := c.sweep(f, func() (int, error) { return c.handle.Purge(c.ctx, f) }, func(x *task, before, after workqueue.TaskInfo) bool {
-		expired := c.queue.config.Retention != 0 && !unfinished(before.State)
+		expired := c.queue.config.Retention != 0 && !unfinished(before.State) && !maySelect(f, x)
 		x.purged = after.State == "" && !expired
 		return x.purged
 	})
