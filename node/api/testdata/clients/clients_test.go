@@ -92,8 +92,8 @@ func TestTheExamplesOfTheManualWork(t *testing.T) {
 	require.NoError(t, err)
 	example := func(first string) string {
 		code := regexp.MustCompile("(?m)^" + first + "[^`]*").FindString(string(page))
-		require.Contains(t, code, "localhost:7947")
-		return strings.ReplaceAll(code, "localhost:7947", a.API)
+		require.Contains(t, code, "localhost:7950")
+		return strings.ReplaceAll(code, "localhost:7950", a.API)
 	}
 	require.Regexp(t, `(?s)"id":.*"value": "1"`, run(t, "sh", "-ec", example("curl ")))
 	require.Regexp(t, `^mail to ops@example.com under token \d+\n$`, run(t, "python3", "-c", example("import ")))
