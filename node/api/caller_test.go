@@ -63,7 +63,7 @@ func TestACallerCannotUseWhatAnotherHas(t *testing.T) {
 		bob.fails("session-expired", "Unlock", `{"hold":%q}`, held)
 		bob.fails("session-expired", "Put", `{"key":"k","guard":%q}`, held)
 		bob.fails("session-expired", "Put", `{"key":"k","session":%q}`, s)
-		bob.fails("unknown", "FinishTask", `{"reservation":%q}`, task)
+		bob.failsForGood("session-expired", "FinishTask", `{"reservation":%q}`, task)
 		alice.ok("ExtendTask", `{"reservation":%q}`, task)
 		alice.ok("Put", `{"key":"k","guard":%q}`, held)
 	})

@@ -163,7 +163,7 @@ func TestAReservationEndsOnce(t *testing.T) {
 		c.ok("FinishTask", `{"reservation":%q,"dead":"never"}`, reserve("4"))
 		require.Equal(t, "dead", c.ok("WaitTask", `{"queue":"q","id":%q}`, id).get("state"))
 		c.ok("CloseSession", `{"session":%q}`, s)
-		c.fails("unknown", "FinishTask", `{"reservation":%q,"error":"again"}`, second)
+		c.failsForGood("session-expired", "FinishTask", `{"reservation":%q,"error":"again"}`, second)
 	})
 }
 

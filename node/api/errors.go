@@ -32,6 +32,7 @@ var (
 	errCallerLimit     = errors.New("the caller is at its limit")
 	errWrongNode       = errors.New("the session belongs to another node")
 	errWaitOver        = errors.New("wait_ms has passed")
+	errMaybeFinished   = errors.New("this call did nothing, but an earlier one may have finished the task, which WaitTask shows")
 	errLeaving         = fmt.Errorf("%w: the node is leaving", consensus.ErrClosed)
 )
 
@@ -70,11 +71,14 @@ var refusals = []struct {
 	{context.Canceled, connect.CodeCanceled, "timeout"},
 }
 
-// classify claims that nothing has happened only for an error that it knows.
+// classify claims that nothing has happened only for an error that it knows. The reason "unknown"
+// asks for a repeat, so errMaybeFinished, which no repeat resolves, has the reason of its cause.
 func classify(err error) (code connect.Code, reason string, outcome int) {
 	if !errors.Is(err, consensus.ErrUnknown) {
 		for _, r := range refusals {
-			if errors.Is(err, r.err) {
+			if errors.Is(err, r.err) && errors.Is(err, errMaybeFinished) {
+				return r.code, r.reason, unknown
+			} else if errors.Is(err, r.err) {
 				return r.code, r.reason, notApplied
 			}
 		}
@@ -106,7 +110,7 @@ func (h *Handler) answer(rt *route, c *caller, err error) error {
 
 // apiTerms rewrites advice that is meant for Go programs.
 var apiTerms = strings.NewReplacer("Retry asks again", "a repeat with the same request_id is safe", "the once key", "the request_id", "a OnceKey", "a request_id",
-	"Admin.SetLimit", "clatter limits set")
+	"Admin.SetLimit", "clatter limits set", "use Lock to stand in line", "set wait_ms above 0 to wait for it")
 
 // validText makes s fit a protobuf string.
 func validText(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
@@ -116,6 +120,9 @@ func refuse(kind error, format string, args ...any) error {
 }
 
 func invalid(format string, args ...any) error { return refuse(consensus.ErrInvalid, format, args...) }
+
+// maybeFinished is the error of a FinishTask whose reservation has ended for the given cause, and is forgotten.
+func maybeFinished(cause error) error { return fmt.Errorf("%w: %w", errMaybeFinished, cause) }
 
 // continuing is the error of a change that goes on in the background if ctx has ended.
 func continuing(ctx context.Context, err error) error {

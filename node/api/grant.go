@@ -43,6 +43,18 @@ type grants struct {
 	retained  []*grantEntry // oldest first
 }
 
+// during returns a context that also ends with the session, whether its caller or the cluster ends that.
+func (s *callerSession) during(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	end := func() { cancel(s.ended()) }
+	stopOwn, stopCluster := context.AfterFunc(s.ctx, end), context.AfterFunc(s.cluster.Context(), end)
+	return ctx, func() {
+		stopOwn()
+		stopCluster()
+		cancel(nil)
+	}
+}
+
 // acquire obtains a grant, or returns that of an earlier request with the same ID. After an error the
 // caller has nothing: obtain must undo a request whose outcome it does not know.
 func acquire[G grant](ctx context.Context, s *callerSession, req request, obtain func() (G, error)) (id string, g G, err error) {

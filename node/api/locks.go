@@ -47,10 +47,16 @@ func (h *Handler) lock(ctx context.Context, c *caller, req *pb.LockRequest) (res
 	if err != nil {
 		return nil, err
 	}
+	ctx, stop := s.during(ctx)
+	defer stop()
 	opts := []lock.Option{lock.WithSession(s.cluster), lock.WithOwner(strings.TrimSpace(c.Name + " " + req.Label))}
 	limit := fromMillis(req.GetWaitMs())
 	if req.WaitMs != nil && limit == 0 {
 		opts = append(opts, lock.NoWait())
+		if _, hasDeadline := ctx.Deadline(); !hasDeadline { // it waits only for a quorum, like an ordinary call
+			ctx, stop = context.WithTimeoutCause(ctx, callTimeout, consensus.ErrNoQuorum)
+			defer stop()
+		}
 	}
 	req.WaitMs = nil // a repeat may wait for another time
 	err = h.wait(ctx, c, writing(permit.Lock, req.Name), limit, func(ctx context.Context) error {
@@ -76,6 +82,8 @@ func (h *Handler) campaign(ctx context.Context, c *caller, req *pb.CampaignReque
 	if err != nil {
 		return nil, err
 	}
+	ctx, stop := s.during(ctx)
+	defer stop()
 	limit := waitLimit(req.WaitMs)
 	req.WaitMs = nil
 	err = h.wait(ctx, c, writing(permit.Election, req.Name), limit, func(ctx context.Context) error {
@@ -116,7 +124,7 @@ func (h *Handler) getLeader(ctx context.Context, c *caller, req *pb.NameRequest)
 
 func (h *Handler) watchLeader(ctx context.Context, c *caller, req *pb.NameRequest, send func(*pb.Leader) error) error {
 	return h.wait(ctx, c, reading(permit.Election, req.Name), 0, func(ctx context.Context) error {
-		return forward(ctx, election.New(h.keeper, req.Name).Observe(ctx), leaderOf, send)
+		return forwardLeaders(ctx, election.New(h.keeper, req.Name), send)
 	})
 }
 

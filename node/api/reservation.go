@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 	"github.com/clatter-go/clatter/workqueue"
@@ -132,7 +131,7 @@ func (h *Handler) finishTask(ctx context.Context, c *caller, req *pb.FinishTaskR
 		}
 	}
 	if errors.Is(err, errGrantEnded) || errors.Is(err, errSessionEnded) {
-		return nil, refuse(consensus.ErrUnknown, "this call did nothing, but an earlier one may have finished the task, which WaitTask shows: %v", err)
+		return nil, maybeFinished(err)
 	} else if err != nil {
 		return nil, err
 	}

@@ -93,6 +93,13 @@ func (c client) fails(reason, method, format string, args ...any) reply {
 	return r
 }
 
+// failsForGood expects a final reason with an outcome that stays unknown.
+func (c client) failsForGood(reason, method, format string, args ...any) {
+	c.t.Helper()
+	r := c.send(c.t.Context(), method, fmt.Sprintf(format, args...))
+	require.Equal(c.t, []string{reason, "unknown"}, []string{r.reason(), r.Header().Get("Clatter-Outcome")}, "%s: %s", method, r.Body)
+}
+
 func (c client) session() string { return c.ok("OpenSession", "").get("session") }
 
 func (r reply) reason() string { return r.Header().Get("Clatter-Reason") }

@@ -1,10 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -149,16 +147,3 @@ var handlerOptions = connect.WithHandlerOptions(
 	connect.WithReadMaxBytes(maxMessage), connect.WithCompressMinBytes(64<<10),
 	connect.WithCodec(jsonCodec("json")), connect.WithCodec(jsonCodec("json; charset=utf-8")),
 )
-
-// forward sends the values of a watch until it fails or ctx ends.
-func forward[T, Res any](ctx context.Context, values iter.Seq2[T, error], convert func(T) *Res, send func(*Res) error) error {
-	for v, err := range values {
-		if err = cmp.Or(context.Cause(ctx), err); err == nil {
-			err = send(convert(v))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return context.Cause(ctx)
-}

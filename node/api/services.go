@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
+	"iter"
 	"net"
 	"net/netip"
 	"net/url"
@@ -49,11 +51,41 @@ func (h *Handler) registerService(ctx context.Context, c *caller, req *pb.Regist
 			return nil, err
 		}
 	}
+	ctx, stop := s.during(ctx)
+	defer stop()
 	id, _, err := acquire(ctx, s, req, func() (registration, error) {
-		r, err := h.catalog.Register(ctx, service.Instance{Name: req.Name, Addr: req.Addr, Tags: req.Tags, Meta: req.Meta, Weight: int(req.Weight)}, checks...)
+		r, err := h.offer(ctx, c, service.Instance{Name: req.Name, Addr: req.Addr, Tags: req.Tags, Meta: req.Meta, Weight: int(req.Weight)}, checks)
 		return registration{r, req.Name}, err
 	})
 	return &pb.Registration{Registration: id}, err
+}
+
+// offer registers an instance. If the caller has it under a session that has ended, which keeps it
+// listed for up to a TTL, offer replaces it without a gap.
+func (h *Handler) offer(ctx context.Context, c *caller, in service.Instance, checks []service.Check) (*service.Registration, error) {
+	for _, s := range h.sessions.all() {
+		if s.owner.Name != c.Name || s.ended() == nil {
+			continue
+		}
+		for _, g := range s.live() {
+			old, ok := g.(registration)
+			if !ok || serviceKeys(old.name) != serviceKeys(in.Name) {
+				continue
+			}
+			r, err := old.Replace(ctx, in, checks...)
+			if errors.Is(err, consensus.ErrInvalid) { // it has another address, or Register will refuse it too
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			if err := r.Drain(ctx, ""); err != nil { // a drain ends with its session, but Replace keeps it
+				_ = r.Close(ctx) // it continues in the background
+				return nil, err
+			}
+			return r, nil
+		}
+	}
+	return h.catalog.Register(ctx, in, checks...)
 }
 
 // healthCheck refuses host names, because they could later resolve to any address.
@@ -130,7 +162,9 @@ func (h *Handler) watchService(ctx context.Context, c *caller, req *pb.LookupSer
 		if err := h.countLookup(c, req.Name); err != nil {
 			return err
 		}
-		return forward(ctx, h.catalog.Watch(ctx, req.Name, lookupOptions(req)...), instancesOf, send)
+		return forwardLatest(ctx, func(ctx context.Context) iter.Seq2[[]service.Instance, error] {
+			return h.catalog.Watch(ctx, req.Name, lookupOptions(req)...)
+		}, instancesOf, send)
 	})
 }
 
