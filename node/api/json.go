@@ -66,6 +66,7 @@ func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request
 			}
 			if !started {
 				w.Header().Set("Content-Type", "application/x-ndjson")
+				w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the lines back
 			}
 			started = true
 			_, err = w.Write(append(line, '\n'))
