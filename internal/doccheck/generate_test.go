@@ -214,6 +214,7 @@ func (m *module) addPageTests(p page) error {
 			return err
 		}
 		m.files[pkg+"/"+name] = code
+		m.files[pkg+"/statements.go"] = "package " + pkg + "\n" + statementsFile // shared.go needs it, also on a page without statements
 		m.addTests(pkg, f)
 	}
 	return nil
