@@ -1,9 +1,7 @@
 package wire
 
 import (
-	"bytes"
 	"cmp"
-	"encoding"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -15,12 +13,17 @@ import (
 )
 
 // A payload from a program may have fields that its reader lacks, so unknown keys are skipped. In one
-// that a person wrote as JSON, an unknown key is a mistake. Such a payload is marked by a 32-bit length
-// on its outermost map or array where 16 bits would do: Marshal never writes that, and every msgpack
-// decoder reads it.
+// that was written as JSON, an unknown key is a mistake. Such a payload has the text form of
+// json_text.go, or the converted form: the result of [ConvertJSON], marked by a 32-bit length on its
+// outermost map or array where 16 bits would do. Marshal never writes that, and every msgpack decoder
+// reads it. The converted form remains for stored tasks, for clusters below version 4, and for the
+// command line, whose notation can express any Go value.
 
 // MarkJSON marks b, which has passed [Check], as converted from JSON. A scalar stays as it is.
 func MarkJSON(b []byte) []byte {
+	if len(b) == 0 {
+		return b
+	}
 	w := walk{rest: b, budget: MaxElements}
 	switch _, n := w.next(); {
 	case isMap(b[0]):
@@ -45,24 +48,43 @@ func isEmptyArray(b []byte) bool {
 	return isArray(b[0]) && n == 0
 }
 
-// UnmarshalPayload is [Unmarshal] with errors that name the field. After [MarkJSON] it also accepts the
-// names and values that encoding/json does, and refuses a key that matches no field.
-func UnmarshalPayload(b []byte, v any) (err error) {
-	a := adapter{fromJSON: markedJSON(b)}
-	if !a.fromJSON {
-		if err = Unmarshal(b, v); err == nil || len(b) == 0 || !isMap(b[0]) && !isArray(b[0]) {
-			return err
-		}
+// UnmarshalPayload is [Unmarshal] with errors that name the field. For a payload that was written as
+// JSON it also accepts the names and values that encoding/json does, and refuses a key that matches
+// no field.
+func UnmarshalPayload(b []byte, v any) error {
+	if doc, ok := JSONText(b); ok {
+		return unmarshalText(doc, v)
 	}
 	t := reflect.TypeOf(v)
-	if t == nil || t.Kind() != reflect.Pointer || way(t, 1) >= 0 || Check(b, MaxElements) != nil {
-		if err != nil {
-			return err
-		}
+	if t == nil || t.Kind() != reflect.Pointer || len(b) == 0 {
 		return Unmarshal(b, v)
 	}
-	if err := a.value(b, t, ""); err != nil {
-		return fmt.Errorf("decode %T: %w", v, err)
+	// A bare string has no mark, but Marshal writes the types with a text form as bytes.
+	fromJSON := markedJSON(b) && way(t, 1) < 0 || msgpcode.IsString(b[0]) && way(t, 1) > wayMsgpack && t.Elem().Kind() != reflect.String
+	if fromJSON && Check(b, MaxElements) == nil {
+		if err := adaptJSON(b, v); err != nil {
+			return fmt.Errorf("decode %T: %w", v, err)
+		}
+		return nil
+	}
+	err := Unmarshal(b, v)
+	if err != nil && (isMap(b[0]) || isArray(b[0])) && way(t, 1) < 0 && Check(b, MaxElements) == nil {
+		if err := new(adapter).value(b, t, ""); err != nil {
+			return fmt.Errorf("decode %T: %w", v, err)
+		}
+	}
+	return err
+}
+
+// adaptJSON decodes a checked value that was converted from JSON. One that msgpack reads as it is may
+// be a printed Go payload, to which UnmarshalJSON methods do not apply. Any other was written for
+// encoding/json, so they go first.
+func adaptJSON(b []byte, v any) error {
+	a := adapter{fromJSON: true}
+	err := a.value(b, reflect.TypeOf(v), "")
+	if err != nil || a.usedJSON {
+		a = adapter{fromJSON: true, methodsFirst: true}
+		err = a.value(b, reflect.TypeOf(v), "")
 	}
 	if err != nil {
 		return err
@@ -72,7 +94,10 @@ func UnmarshalPayload(b []byte, v any) (err error) {
 
 // adapter rewrites a checked value for a type. Without fromJSON it only finds the field at fault.
 type adapter struct {
-	fromJSON bool
+	fromJSON     bool
+	methodsFirst bool // UnmarshalJSON is tried before msgpack
+
+	usedJSON bool // a name or a value was read by the rules of encoding/json
 	out      []byte
 }
 
@@ -80,6 +105,12 @@ type adapter struct {
 func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 	for i := 0; i < MaxDepth && t.Kind() == reflect.Pointer; i++ {
 		t = t.Elem()
+	}
+	if a.methodsFirst && hasUnmarshalJSON(t) && b[0] != msgpcode.Nil && !msgpcode.IsBin(b[0]) && !msgpcode.IsExt(b[0]) {
+		if converted, ok := viaJSON(b, t, false); ok {
+			a.out = append(a.out, converted...)
+			return nil
+		}
 	}
 	switch kind := t.Kind(); {
 	case b[0] == msgpcode.Nil:
@@ -133,9 +164,7 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 	}
 	for entry := range slices.Chunk(items, 2) {
 		key, tag := string(content(entry[0])), ""
-		i := slices.IndexFunc(all, func(f reflect.StructField) bool {
-			return name(f) == key || slices.Contains(strings.Split(f.Tag.Get("msgpack"), ","), "alias:"+key)
-		})
+		i := slices.IndexFunc(all, func(f reflect.StructField) bool { return isCalled(f, key) })
 		if i < 0 && !a.fromJSON {
 			continue
 		}
@@ -143,7 +172,7 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 			if i = jsonField(all, key); i < 0 {
 				return fmt.Errorf("%w: %v has no field %.64q", ErrMalformed, t, key)
 			}
-			tag = all[i].Tag.Get("json")
+			tag, a.usedJSON = all[i].Tag.Get("json"), true
 		}
 		f := all[i]
 		if seen[name(f)] {
@@ -159,6 +188,11 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 		}
 	}
 	return nil
+}
+
+// isCalled reports whether msgpack reads key into f.
+func isCalled(f reflect.StructField, key string) bool {
+	return name(f) == key || slices.Contains(strings.Split(f.Tag.Get("msgpack"), ","), "alias:"+key)
 }
 
 // jsonField returns the index of the field that has key as its JSON name, preferably in the same case, or -1.
@@ -178,10 +212,9 @@ func jsonField(all []reflect.StructField, key string) int {
 // string, as for a []byte, JSON goes first if there is a tag or the type has a text form.
 func (a *adapter) scalar(b []byte, t reflect.Type, tag string) error {
 	err := Unmarshal(b, reflect.New(t).Interface())
-	_, textual := reflect.New(t).Interface().(encoding.TextUnmarshaler)
-	if a.fromJSON && (err != nil || msgpcode.IsString(b[0]) && (tag != "" || textual)) {
+	if a.fromJSON && (err != nil || msgpcode.IsString(b[0]) && (tag != "" || hasUnmarshalText(t))) {
 		if converted, ok := viaJSON(b, t, strings.Contains(tag, ",string")); ok {
-			b, err = converted, nil
+			b, err, a.usedJSON = converted, nil, a.usedJSON || err != nil
 		}
 	}
 	if a.fromJSON && err != nil {
@@ -218,9 +251,7 @@ func viaJSON(b []byte, t reflect.Type, quoted bool) (converted []byte, ok bool) 
 	v := reflect.New(t).Interface()
 	doc, err := json.Marshal(value)
 	if err == nil {
-		d := json.NewDecoder(bytes.NewReader(doc))
-		d.DisallowUnknownFields()
-		err = d.Decode(v)
+		err = strictJSON(doc, v)
 	}
 	if text, isText := value.(string); err != nil && isText && quoted {
 		err = json.Unmarshal([]byte(text), v)

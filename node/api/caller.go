@@ -24,6 +24,8 @@ type caller struct {
 	addr    string
 	arrived time.Time
 	token   string // if it is from Config.TokenFile
+
+	textForm *error // the answer of requireText
 }
 
 type callerKey struct{}

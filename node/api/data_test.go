@@ -131,7 +131,7 @@ func TestPayloadsAndResultsCrossLanguages(t *testing.T) {
 		require.NoError(t, err)
 		var got order
 		require.NoError(t, result.Into(&got))
-		require.Equal(t, want, got)
+		require.Equal(t, order{want.ID, want.Due.UTC()}, got)
 	})
 }
 

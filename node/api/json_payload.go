@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wire"
 )
 
 // JSON wraps a task's payload or result, so that callers of the API see Value as encoding/json writes
@@ -17,18 +18,27 @@ import (
 // keys, so upgrade workers first when T gains a field.
 type JSON[T any] struct{ Value T }
 
-// MarshalMsgpack encodes Value as if a caller had sent its JSON.
+// MarshalMsgpack encodes the JSON of Value in a form that all releases read. If that would change or
+// refuse the JSON, as for a decimal of more than 17 digits, it keeps the text, which only builds that
+// know cluster version 4 can read.
 func (j JSON[T]) MarshalMsgpack() ([]byte, error) {
 	doc, err := json.Marshal(&j.Value)
 	if err != nil {
 		return nil, err
 	}
-	return payloadOf(nil, string(doc))
+	if doc, err = wire.CheckJSON(doc); err != nil {
+		return nil, invalid("payload: %v", err)
+	}
+	converted, how, err := wire.ConvertJSON(doc)
+	if err != nil || how != (wire.Conversion{}) {
+		return wire.KeepJSON(doc, command.MaxPayload), nil
+	}
+	return wire.MarkJSON(converted), nil
 }
 
 // UnmarshalMsgpack decodes Value with encoding/json. Its errors quote no values, which may be secrets.
 func (j *JSON[T]) UnmarshalMsgpack(b []byte) error {
-	d := json.NewDecoder(bytes.NewReader(inspect.ToJSON(b)))
+	d := json.NewDecoder(bytes.NewReader(jsonOf(b)))
 	d.DisallowUnknownFields()
 	err := d.Decode(&j.Value)
 	if err == nil || strings.HasPrefix(err.Error(), "json: unknown field") {

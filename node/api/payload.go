@@ -1,49 +1,158 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
 	"maps"
 	"math"
 	"slices"
+	"strconv"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/rawjson"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
-// payload is a task's payload or result, encoded as msgpack.
-type payload []byte
+const maxResult = 64 << 10 // as in Task.SetResult
 
-func (p payload) MarshalMsgpack() ([]byte, error) { return p, nil }
+// payload is a task's payload or result. One that is to be stored has encoded, and one that was
+// read has text, which all answers about the task share.
+type payload struct {
+	encoded []byte
+	text    string
+}
+
+func (p payload) MarshalMsgpack() ([]byte, error) { return p.encoded, nil }
 
 func (p *payload) UnmarshalMsgpack(b []byte) error {
-	*p = slices.Clone(b)
+	p.text = string(jsonOf(b))
 	return nil
 }
 
 // json returns "null" for no data, because the decoder does not pass a nil to UnmarshalMsgpack.
-func (p payload) json() string { return cmp.Or(string(inspect.ToJSON(p)), "null") }
+func (p payload) json() string { return cmp.Or(p.text, "null") }
 
-// payloadOf encodes value, or text if value is nil, so that Go reads it by the rules of encoding/json.
-func payloadOf(value *structpb.Value, text string) (p payload, err error) {
+// jsonOf returns a stored payload or result as JSON.
+func jsonOf(stored []byte) []byte {
+	if doc, ok := wire.JSONText(stored); ok {
+		return doc
+	}
+	return inspect.ToJSON(stored)
+}
+
+// requireText returns nil if every worker can read the text form, and a [consensus.ErrVersion] if a
+// node of an earlier release may still be running. It asks once for each request.
+func (h *Handler) requireText(ctx context.Context, c *caller) error {
+	if c.textForm == nil {
+		c.textForm = new(h.keeper.RequireVersion(ctx, version.Fourth))
+	}
+	return *c.textForm
+}
+
+// keepsText is requireText for a request that must go on without a quorum. It waits only below
+// version 4, or on a node that has not learned the version yet.
+func (h *Handler) keepsText(ctx context.Context, c *caller) bool {
+	ctx, cancel := context.WithTimeout(ctx, h.host.Stretch(time.Second))
+	defer cancel()
+	err := h.requireText(ctx, c)
+	if err != nil && !errors.Is(err, consensus.ErrVersion) {
+		c.textForm = nil
+	}
+	return err == nil
+}
+
+// payloadOf encodes value, or text if value is nil, for a place of at most limit bytes. Unless
+// asText is set, it uses the converted form, which all releases read.
+func payloadOf(value *structpb.Value, text string, limit int, asText bool) (p payload, err error) {
 	doc := []byte(text)
 	if value != nil {
 		if mayBeRounded(value) {
-			return nil, invalid("a number of 2^53 or more may have been rounded: send the JSON as text, in payload_json or result_json")
+			return p, invalid("a number of 2^53 or more may have been rounded: send the JSON as text, in payload_json or result_json")
 		}
 		if doc, err = protojson.Marshal(value); err != nil {
-			return nil, invalid("%v", err)
+			return p, invalid("%v", err)
 		}
+		doc = compact(doc) // protojson varies its white space
 	}
-	if p, err = inspect.FromJSON(doc); err != nil {
-		return nil, err
+	if doc, err = wire.CheckJSON(doc); err != nil {
+		return p, invalid("payload: %v", err)
 	}
-	return wire.MarkJSON(p), nil
+	if asText {
+		return payload{encoded: wire.KeepJSON(doc, limit)}, nil
+	}
+	converted, _, err := wire.ConvertJSON(doc)
+	if err != nil {
+		return p, invalid("payload: %s; any JSON is accepted from cluster version 4 on", display.Text(err.Error()))
+	}
+	return payload{encoded: wire.MarkJSON(converted)}, nil
 }
 
 func mayBeRounded(v *structpb.Value) bool {
 	return math.Abs(v.GetNumberValue()) >= 1<<53 || slices.ContainsFunc(v.GetListValue().GetValues(), mayBeRounded) ||
 		slices.ContainsFunc(slices.Collect(maps.Values(v.GetStructValue().GetFields())), mayBeRounded)
+}
+
+// compact returns doc without white space, or nil if it is not valid JSON.
+func compact(doc []byte) []byte {
+	var out bytes.Buffer
+	if json.Compact(&out, doc) != nil {
+		return nil
+	}
+	return out.Bytes()
+}
+
+// inlineAsText rewrites a request in JSON so that the value of field becomes the text of its twin,
+// such as payloadJson. As a google.protobuf.Value it would have its decimals rounded, and take many
+// times its size. A request that the decoder or payloadOf must refuse stays as it is.
+func inlineAsText(request []byte, field string) []byte {
+	request = bytes.TrimPrefix(request, []byte("\ufeff"))
+	var key []byte
+	var keyAt int
+	for at, item := range rawjson.Items(request) {
+		if key == nil {
+			key, keyAt = item, at
+			continue
+		}
+		if rawjson.Unquote(key) != field {
+			key = nil
+			continue
+		}
+		doc := compact(item)
+		if doc == nil || hasLargeNumber(doc) || string(bytes.TrimSpace(request[keyAt+len(key):at])) != ":" {
+			break
+		}
+		out := make([]byte, 0, len(request)+bytes.Count(doc, []byte(`"`))+bytes.Count(doc, []byte(`\`))+len(`Json""`))
+		out = append(append(out, request[:keyAt]...), `"`+field+`Json":"`...)
+		for _, c := range doc {
+			if c == '"' || c == '\\' {
+				out = append(out, '\\')
+			}
+			out = append(out, c)
+		}
+		return append(append(out, '"'), request[at+len(item):]...)
+	}
+	return request
+}
+
+// hasLargeNumber is mayBeRounded for text. The sender's own JSON library may have done the rounding.
+func hasLargeNumber(doc []byte) bool {
+	for number := range rawjson.Numbers(doc) {
+		if len(number) < 16 && !bytes.ContainsAny(number, "eE") {
+			continue
+		}
+		if f, _ := strconv.ParseFloat(string(number), 64); math.Abs(f) >= 1<<53 { // infinite after an overflow
+			return true
+		}
+	}
+	return false
 }

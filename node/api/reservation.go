@@ -16,18 +16,37 @@ const defaultLease = time.Minute
 
 // reservation is a task that a caller works on.
 type reservation struct {
-	task  *workqueue.Reservation[payload]
-	lease time.Duration
-	watch sync.Once
+	task    *workqueue.Reservation[payload]
+	lease   time.Duration
+	watch   sync.Once
+	decided chan struct{} // closed when settle is set
 
 	mu       sync.Mutex
 	expires  time.Time
+	promised time.Time                   // by then the caller has stopped, unless it extends the task
 	finished digest                      // of the first FinishTask
 	settle   func(context.Context) error // repeats it; nil before
 }
 
-// release counts the attempt of a caller that has died, so that a task which kills its workers ends.
-func (r *reservation) release(ctx context.Context, fault error) error { return r.task.Nack(ctx, fault) }
+// release ends the attempt with fault, unless FinishTask has ended it. A nil fault uses up no attempt.
+func (r *reservation) release(ctx context.Context, fault error) error {
+	_, settle := r.giveUp(fault)
+	return settle(ctx)
+}
+
+// giveUp decides that the attempt ends with cause, unless it is decided already. It returns the decision.
+func (r *reservation) giveUp(cause error) (finished digest, settle func(context.Context) error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.settle == nil {
+		r.settle = func(ctx context.Context) error {
+			_ = r.task.Nack(ctx, cause) // it continues in the background, and the task is not the caller's either way
+			return refuse(errGrantEnded, "%v", cmp.Or(cause, errSessionEnded))
+		}
+		close(r.decided)
+	}
+	return r.finished, r.settle
+}
 
 func checkLease(ms uint32) error {
 	if ms != 0 && ms < 100 {
@@ -72,12 +91,13 @@ func (s *callerSession) reserve(ctx context.Context, req *pb.ReserveTaskRequest)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	defer context.AfterFunc(s.cluster.Context(), cancel)()
-	r := &reservation{lease: cmp.Or(fromMillis(req.LeaseMs), defaultLease)}
+	r := &reservation{lease: cmp.Or(fromMillis(req.LeaseMs), defaultLease), decided: make(chan struct{})}
 	r.task, err = q.Reserve(ctx, r.lease)
 	return r, err
 }
 
-// retireWhenOver replaces the reservation and its payload with the answer to a later FinishTask.
+// retireWhenOver replaces the reservation and its payload with the answer to a later FinishTask. A task
+// that is cancelled or interrupted stays claimed until the caller finishes it or its promise has run out.
 func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id string) {
 	select {
 	case <-r.task.Context().Done():
@@ -85,11 +105,15 @@ func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id s
 		return
 	}
 	r.mu.Lock()
-	if r.settle == nil {
-		r.settle = func(context.Context) error { return refuse(errGrantEnded, "%v", context.Cause(r.task.Context())) }
-	}
-	finished, settle := r.finished, r.settle
+	promised := r.promised // final, because extend fails from here on
 	r.mu.Unlock()
+	select {
+	case <-r.decided:
+	case <-time.After(time.Until(promised)):
+	case <-ctx.Done():
+		return
+	}
+	finished, settle := r.giveUp(context.Cause(r.task.Context()))
 	if err := settle(ctx); s.cluster.Valid() { // otherwise the caller may still rely on it; see endIfIdle
 		s.retire(id, finished, err)
 	}
@@ -107,7 +131,11 @@ func (r *reservation) extend(s *callerSession, lease time.Duration) (time.Time, 
 		return time.Time{}, refuse(errGrantEnded, "%v", err)
 	}
 	r.expires = now.Add(lease)
-	return earlier(deadline, reliableUntil(now, lease)), nil
+	until := earlier(deadline, reliableUntil(now, lease))
+	if until.After(now) {
+		r.promised = later(r.promised, now.Add(until.Sub(now)/8*10)) // with the margin of reliableUntil
+	}
+	return until, nil
 }
 
 func (h *Handler) extendTask(_ context.Context, c *caller, req *pb.ExtendTaskRequest) (*pb.ExtendTaskResponse, error) {
@@ -135,7 +163,7 @@ func (h *Handler) finishTask(ctx context.Context, c *caller, req *pb.FinishTaskR
 	} else if err != nil {
 		return nil, err
 	}
-	settle, err := r.decide(req, sum)
+	settle, err := r.decide(req, sum, (req.GetResult() != nil || req.GetResultJson() != "") && h.keepsText(ctx, c))
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +178,7 @@ func checkSameFinish(first, repeat digest) error {
 }
 
 // decide lets the first valid request say how the attempt ends, and returns the call that reports it.
-func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest) (settle func(context.Context) error, err error) {
+func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest, asText bool) (settle func(context.Context) error, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.settle != nil {
@@ -165,7 +193,7 @@ func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest) (settle func
 	case *pb.FinishTaskRequest_SnoozeMs:
 		failure = workqueue.Snooze(fromMillis(end.SnoozeMs))
 	case *pb.FinishTaskRequest_Result, *pb.FinishTaskRequest_ResultJson:
-		result, err := payloadOf(req.GetResult(), req.GetResultJson())
+		result, err := payloadOf(req.GetResult(), req.GetResultJson(), maxResult, asText)
 		if err == nil {
 			err = r.task.SetResult(result)
 		}
@@ -176,5 +204,6 @@ func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest) (settle func
 	if r.finished, r.settle = sum, r.task.Ack; failure != nil {
 		r.settle = func(ctx context.Context) error { return r.task.Nack(ctx, failure) }
 	}
+	close(r.decided)
 	return r.settle, nil
 }

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
-	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -17,7 +17,11 @@ func (h *Handler) submitTask(ctx context.Context, c *caller, req *pb.SubmitTaskR
 	if err = cmp.Or(err, h.authorize(c, command.OpSubmit, writing(permit.Queue, req.Queue))); err != nil {
 		return nil, err
 	}
-	body, err := payloadOf(req.GetPayload(), req.GetPayloadJson())
+	lacking := h.requireText(ctx, c)
+	if lacking != nil && !errors.Is(lacking, consensus.ErrVersion) {
+		return nil, lacking
+	}
+	body, err := payloadOf(req.GetPayload(), req.GetPayloadJson(), command.MaxPayload, lacking == nil)
 	if err != nil {
 		return nil, err
 	}
@@ -62,5 +66,5 @@ func (h *Handler) waitTask(ctx context.Context, c *caller, req *pb.WaitTaskReque
 			return nil
 		})
 	})
-	return &pb.TaskResult{State: r.State, ResultJson: string(inspect.ToJSON(r.Value)), Error: validText(r.Err), Attempts: uint32(r.Attempts)}, err
+	return &pb.TaskResult{State: r.State, ResultJson: string(jsonOf(r.Value)), Error: validText(r.Err), Attempts: uint32(r.Attempts)}, err
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -25,13 +24,13 @@ func (in *Inspector) withExisting(ctx context.Context, queue string, f func(*wor
 // Submit submits a payload given as JSON; see [FromJSON]. Only with create may the queue be new.
 // With [workqueue.ErrDuplicate] the ID is that of the earlier task.
 func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
-	encoded, err := FromJSON(payload)
+	encoded, err := in.encodePayload(ctx, payload)
 	if err != nil {
 		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
 	}
 	var id workqueue.TaskID
 	submit := func(q *workqueue.Queue[rawPayload]) (err error) {
-		id, err = q.Submit(ctx, wire.MarkJSON(encoded), opts...)
+		id, err = q.Submit(ctx, encoded, opts...)
 		return err
 	}
 	if create {

@@ -20,21 +20,10 @@ import (
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
-// An object whose only key is one of these stands for a msgpack value that JSON does not have.
-const (
-	tagBinary  = "$binary"  // base64
-	tagTime    = "$time"    // RFC 3339
-	tagFloat32 = "$float32" // a number, "NaN", "+Inf" or "-Inf"
-	tagFloat64 = "$float64" // the same
-	tagMap     = "$map"     // [[key, value], ...]
-	tagMsgpack = "$msgpack" // any encoded value, in base64
-)
-
-var tags = []string{tagBinary, tagTime, tagFloat32, tagFloat64, tagMap, tagMsgpack}
-
 // ToJSON converts a msgpack value to compact JSON that [FromJSON] converts back. Map entries keep
-// their order, and bytes that are plain text become a string. Malformed data is returned as
-// {"$msgpack": base64}, and no data as nil. The result holds no control characters.
+// their order, and bytes that are plain text become a string. A payload in text form only loses its
+// white space. Malformed data is returned as {"$msgpack": base64}, and no data as nil. The result
+// holds no control characters.
 func ToJSON(data []byte) json.RawMessage {
 	if len(data) == 0 {
 		return nil
@@ -45,7 +34,7 @@ func ToJSON(data []byte) json.RawMessage {
 			return display.JSON(doc)
 		}
 	}
-	return taggedBytes(tagMsgpack, data)
+	return taggedBytes(wire.TagMsgpack, data)
 }
 
 func nextJSON(d *msgpack.Decoder) ([]byte, error) {
@@ -65,7 +54,7 @@ func nextJSON(d *msgpack.Decoder) ([]byte, error) {
 	case msgpcode.IsString(code) || msgpcode.IsBin(code):
 		b, err := d.DecodeBytes()
 		if !utf8.Valid(b) || msgpcode.IsBin(code) && bytes.ContainsFunc(b, isControl) {
-			return taggedBytes(tagBinary, b), err
+			return taggedBytes(wire.TagBinary, b), err
 		}
 		return quote(string(b)), err
 	case msgpcode.IsExt(code):
@@ -73,11 +62,11 @@ func nextJSON(d *msgpack.Decoder) ([]byte, error) {
 		return extJSON(raw), err
 	case code == msgpcode.Float:
 		f, err := d.DecodeFloat32()
-		return tagged(tagFloat32, floatJSON(float64(f), 32)), err
+		return tagged(wire.TagFloat32, floatJSON(float64(f), 32)), err
 	case code == msgpcode.Double:
 		f, err := d.DecodeFloat64()
 		if math.IsNaN(f) || math.IsInf(f, 0) {
-			return tagged(tagFloat64, floatJSON(f, 64)), err
+			return tagged(wire.TagFloat64, floatJSON(f, 64)), err
 		}
 		return floatJSON(f, 64), err
 	}
@@ -105,7 +94,7 @@ func mapJSON(d *msgpack.Decoder) ([]byte, error) {
 			return nil, err
 		}
 		key := string(keys[i])
-		plain = plain && key[0] == '"' && !seen[key] && (n > 1 || !slices.Contains(tags, key[1:len(key)-1]))
+		plain = plain && key[0] == '"' && !seen[key] && (n > 1 || !wire.IsTag(key[1:len(key)-1]))
 		seen[key] = true
 	}
 	entries := make([][]byte, n)
@@ -119,18 +108,22 @@ func mapJSON(d *msgpack.Decoder) ([]byte, error) {
 	if plain {
 		return enclose('{', entries, '}'), nil
 	}
-	return tagged(tagMap, enclose('[', entries, ']')), nil
+	return tagged(wire.TagMap, enclose('[', entries, ']')), nil
 }
 
 func extJSON(raw []byte) []byte {
+	var compact bytes.Buffer
+	if doc, ok := wire.JSONText(raw); ok && json.Compact(&compact, doc) == nil {
+		return compact.Bytes()
+	}
 	const timestamp = -1
 	var t time.Time
 	if id, _, err := msgpack.NewDecoder(bytes.NewReader(raw)).DecodeExtHeader(); err == nil && id == timestamp && msgpack.Unmarshal(raw, &t) == nil {
 		if text, err := t.UTC().MarshalText(); err == nil { // it fails for years that RFC 3339 does not have
-			return tagged(tagTime, quote(string(text)))
+			return tagged(wire.TagTime, quote(string(text)))
 		}
 	}
-	return taggedBytes(tagMsgpack, raw)
+	return taggedBytes(wire.TagMsgpack, raw)
 }
 
 // floatJSON writes 2 as 2.0, so that it is read back as a float.

@@ -111,7 +111,7 @@ func named(queue, once string, specs []executor.Spec) command.OnceKey {
 	asked := []any{"submit", queue}
 	for i := range specs {
 		s := &specs[i]
-		asked = append(asked, wire.Canonical(s.Payload), s.Priority, s.Unique, s.Window, s.OrderKey)
+		asked = append(asked, wire.Canonical(wire.Converted(s.Payload)), s.Priority, s.Unique, s.Window, s.OrderKey)
 		if d := s.Constraints; d != nil {
 			asked = append(asked, sortedLabels(d.Labels), d.Soft, d.After)
 			if d.HasFairKey {
