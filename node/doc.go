@@ -1,22 +1,48 @@
-// Package node is the front door: one Node joins the cluster and hands out
-// everything else.
+// Package node makes your process a member of a cluster that shares locks, leader elections, keys,
+// rate limits and task queues. There is no server to run.
 //
-//	n, err := node.Start(ctx, node.Config{Listen: ..., Join: ..., Expect: 3, Secret: ...})
-//	err = n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error { ... })
+// [Run] starts a node, calls your functions, and leaves the cluster on SIGINT or SIGTERM:
 //
-// Nodes find each other by gossip; a few of them, the voters, agree by Raft; all of
-// them share locks, leaders, keys, counters, limits and work. There is no server to run: it
-// is all in the processes that import this package, over one UDP port each.
+//	cfg := node.Config{
+//		Name:       "a",
+//		Listen:     "10.0.0.1:7946",
+//		Dir:        "/var/lib/app/clatter",
+//		Join:       []string{"10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"},
+//		Expect:     3,
+//		SecretFile: "/etc/app/clatter.secret",
+//	}
+//	return node.Run(ctx, cfg, func(ctx context.Context, n *node.Node) error {
+//		return n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error {
+//			return sendInvoice(ctx, h.Token()) // ctx ends before another node gets the lock
+//		})
+//	})
 //
-// # Concurrency
+// Give each node its own Name, Listen and Dir, and all of them the same Join, Expect and secret. The
+// zero [Config] is a cluster of one, in memory, and [ConfigFromEnv] reads a Config from CLATTER_
+// variables. To handle signals yourself, call [Start], and [Node.Leave] before the process exits.
 //
-// All methods of [Node] may be called from any goroutine.
+//   - [Node.Mutex], [Node.RWMutex], [Node.Semaphore] and [Node.LockAll] are locks, and [Node.Election] chooses a leader.
+//   - [Node.KV] stores keys, [Node.Counter] counts, and [Node.Limiter] limits rates.
+//   - [Node.Session] opens a lease of your own. [Node.Latch] and [Node.Barrier] let nodes wait for each other.
+//   - [Node.Members] and [Node.Events] report the other nodes.
+//   - [workqueue.Open] opens a task queue on a node.
+//   - [Node.Handler] serves probes and metrics, and [Node.Admin] has the calls for operators.
 //
-// # Failure
+// A [Node] is safe for concurrent use. It never panics or exits the process.
 //
-// Without a majority of the voters, calls wait until their ctx ends: their error Is
-// [consensus.ErrNoQuorum] when certainly nothing happened, and a
-// [*consensus.UnknownError] when it may have. They work again when the majority is
-// back. A node whose disk fails stops to vote and goes on as a client. Nothing here
-// panics or exits the process.
+// # Roles
+//
+// Nodes find each other by gossip, over one port each. Three of them by default, the voters, agree
+// on every write by Raft. The cluster chooses the voters, and replaces one that fails. Every node can
+// make every call, whatever its role. A node whose disk fails stops voting and continues as a client.
+//
+// # Failures
+//
+// Without a majority of the voters, a call waits until the majority is back or its context ends, so
+// give calls a deadline. The error then matches [consensus.ErrNoQuorum] if nothing has happened.
+// It is a [*consensus.UnknownError] if the call may have taken effect, and [consensus.Retry] finds
+// out whether it has.
+//
+// The manual begins at docs/README.md in the repository. docs/concepts.md explains the terms,
+// docs/production.md has a complete service, and docs/limits.md lists the limits.
 package node

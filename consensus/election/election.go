@@ -1,29 +1,3 @@
-// Package election has leaderships of the application: one node at a time leads,
-// with an epoch that grows by one with each leadership of a name.
-//
-// An election is a lock whose holder announces a value. What package lock says of
-// order, belief, deaths, lost quorums and limits holds here word for word; the epoch is
-// its token, and resources should refuse smaller ones. A longer value that has no room any
-// more is [consensus.ErrOverloaded] at Announce, and the former one stays.
-//
-// # How long there is no leader
-//
-// The next candidate leads
-//
-//   - at once, in the same commit, after [Leadership.Resign], after [Election.Run] and after
-//     Leave of its node;
-//   - when the leader has resigned after [Election.Transfer], or at the end of its lease;
-//   - after at most 1.1 TTL if the leader's process has died or is cut off, and a second more if
-//     the raft leader changed since (package session); at once if its node starts again on its
-//     directory.
-//
-// The one before has stopped to believe by then: the ctx of its function ends first. A
-// function that ignores that may still work beside the next leader, and only resources that
-// compare epochs refuse it.
-//
-// # Concurrency
-//
-// Everything here may be called from any goroutine.
 package election
 
 import (
