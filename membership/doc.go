@@ -53,5 +53,6 @@
 // One that comes back under a higher boot is Restarted at once, however short its
 // absence. A failed member is called on for 24 hours, for 256 of them at most: two
 // sides of a split find each other again within some 12 s of its healing. Loss of
-// every seed and every member is met by asking the seeds again, for ever.
+// every seed and every member is met by asking the seeds again, for ever. A seed that has
+// just left or failed is called more often for 30 s, so that its restart is noticed soon.
 package membership

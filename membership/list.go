@@ -114,6 +114,7 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	l.tasks.Go(l.announce)
 	l.tasks.Go(l.monitor)
 	l.tasks.Go(l.catchUp)
+	l.tasks.Go(l.callVacatedSeeds)
 	if cfg.TraceSeeds {
 		l.tasks.Go(func() { l.tracer.run(l.ctx) })
 	}
