@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -39,7 +40,7 @@ func Parse(text, top string, read func(Value) error) error {
 		return documents[1].Errorf("a second document begins: put everything under one %q", top+":")
 	}
 	root := documents[0]
-	if err := root.check(new(maxValues), 0); err != nil {
+	if err := root.check(exclamationMarks(text), new(maxValues), 0); err != nil {
 		return err
 	}
 	if !root.IsMapping() || len(root.node.Content) == 0 {
@@ -93,16 +94,42 @@ func valueOf(n *yaml.Node) Value {
 	return Value{n}
 }
 
+// position is a line and a column, counted as the parser does.
+type position struct{ line, column int }
+
+var (
+	lineBreak       = regexp.MustCompile("\r\n|[\n\r\u0085\u2028\u2029]")
+	exclamationMark = regexp.MustCompile(`(&[\w-]+\s+)?!(\s|$)`)
+)
+
+// exclamationMarks returns where a value would begin with a lone "!". The parser drops that tag
+// without a trace, so that "! secret/*" would mean "secret/*".
+func exclamationMarks(text string) map[position]bool {
+	marks := map[position]bool{}
+	for i, line := range lineBreak.Split(text, -1) {
+		column, counted := 1, 0
+		for _, at := range exclamationMark.FindAllStringIndex(line, -1) {
+			column, counted = column+utf8.RuneCountInString(line[counted:at[0]]), at[0]
+			marks[position{i + 1, column}] = true
+		}
+	}
+	return marks
+}
+
 // check refuses tags, which would be dropped silently, and aliases that expand without bounds.
-func (v Value) check(budget *int, depth int) error {
+func (v Value) check(marks map[position]bool, budget *int, depth int) error {
 	if *budget--; *budget < 0 || depth > maxDepth {
 		return v.Errorf("the file has more than %d values or %d levels, counting those of its aliases", maxValues, maxDepth)
 	}
+	const advice = "and excludes nothing: list only what you want, and put a name that begins with ! in quotes"
 	if v.node.Style&yaml.TaggedStyle != 0 {
-		return v.Errorf("%s is a YAML tag, which means nothing here: remove it, or put it in quotes", display.Quote(v.node.Tag))
+		return v.Errorf("%s is a YAML tag, %s", display.Quote(v.node.Tag), advice)
+	}
+	if marks[position{v.node.Line, v.node.Column}] {
+		return v.Errorf(`"!" is a YAML tag, %s`, advice)
 	}
 	for _, n := range v.node.Content {
-		if err := valueOf(n).check(budget, depth+1); err != nil {
+		if err := valueOf(n).check(marks, budget, depth+1); err != nil {
 			return err
 		}
 	}
@@ -158,14 +185,20 @@ func (v Value) Each(read func(Value) error) error {
 	return nil
 }
 
-// Pairs reads the entries of a mapping, and refuses a repeated key.
+// Pairs reads the entries of a mapping, and refuses a repeated key. A merge key, as in "<<: *base" or
+// "<<: [*a, *b]", adds the entries whose keys the mapping lacks, each from the first mapping that has it.
 func (v Value) Pairs(read func(name string, key, value Value) error) error {
 	if !v.IsMapping() {
 		return v.Errorf(`expected "key: value" entries: indent them without a dash, and put a space after each colon`)
 	}
 	lines := map[string]int{}
+	var merged []Value
 	for pair := range slices.Chunk(v.node.Content, 2) {
-		key := valueOf(pair[0])
+		key, value := valueOf(pair[0]), valueOf(pair[1])
+		if key.node.Tag == "!!merge" && value.node.Kind != yaml.ScalarNode {
+			merged = append(merged, value)
+			continue
+		}
 		name, err := key.Text()
 		if err != nil {
 			return err
@@ -174,11 +207,24 @@ func (v Value) Pairs(read func(name string, key, value Value) error) error {
 			return key.Errorf("%s is already on line %d: combine the two", display.Quote(name), line)
 		}
 		lines[name] = key.Line()
-		if err := read(name, key, valueOf(pair[1])); err != nil {
+		if err := read(name, key, value); err != nil {
 			return err
 		}
 	}
-	return nil
+	inherit := func(name string, key, value Value) error {
+		if _, overridden := lines[name]; overridden {
+			return nil
+		}
+		lines[name] = key.Line()
+		return read(name, key, value)
+	}
+	switch len(merged) {
+	case 0:
+		return nil
+	case 1:
+		return merged[0].Each(func(base Value) error { return base.Pairs(inherit) })
+	}
+	return v.Errorf(`"<<" is repeated: write "<<: [*a, *b]", where a takes precedence`)
 }
 
 // Fields reads a mapping, and refuses any other key.

@@ -32,6 +32,9 @@ func Parse(text string) (*Policy, error) {
 			case r.nodes == nil:
 				return key.Errorf("role %s has no nodes: add them, or write nodes: []", display.Quote(name))
 			}
+			if err := r.refuseExclusions(); err != nil {
+				return err
+			}
 			votes = votes || len(r.nodes) > 0 && slices.ContainsFunc(r.grants, func(g Grant) bool { return g.action == permit.Vote })
 			p.Roles = append(p.Roles, r)
 			return nil

@@ -129,7 +129,7 @@ func (p *Policy) Authorize(q access.Question) error {
 	}
 	switch {
 	case roles == nil:
-		return errors.New("the policy gives this node no role")
+		return errors.New(access.NoRole)
 	case q.Action == permit.Read && q.Kind == permit.Service && q.Name == permit.GatewayService:
 		return errors.New("none of the node's roles has sites, which calls to other sites need")
 	}
