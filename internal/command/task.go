@@ -385,7 +385,8 @@ type End struct {
 	Progress TaskProgress
 
 	// Interrupted, with EndRelease or EndReceived, says that the attempt had started and its worker is stopping. The
-	// task may start again after its deadline. From version 3 on.
+	// task may start again after its deadline. From version 3 on. From version 4 on, an EndReceived with
+	// it also keeps the expiry of the claim from counting as a lost worker.
 	Interrupted bool
 }
 

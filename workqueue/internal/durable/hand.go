@@ -71,6 +71,7 @@ type claim struct {
 	progress *command.TaskProgress   // the last report of its handler
 	stage    stage
 	lendable bool
+	stopping bool // its handler here is told that its task was cancelled
 	revoked  bool // the thief is told that its task was cancelled
 	settled  bool // the ledger has the end that the thief has reported
 	refused  bool // and it changed nothing
@@ -347,7 +348,7 @@ func (h *hand) revoke(id command.TaskID, token command.Token, cause error) {
 		h.disown(id, token)
 	case c.stage == closed: // its end is on the way, and stops it as well
 	case c.stage == started:
-		cancel = c.cancel
+		cancel, c.stopping = c.cancel, true
 		h.durable.WatchCancelled(c.job)
 	case c.stage == onLoan:
 		c.loan.revoke(c)
@@ -416,12 +417,14 @@ func (d *Queue) endsReported(ctx context.Context) error {
 	return nil
 }
 
-// reportInterruptions suspends the deadlines of running tasks whose claims are left to expire.
+// reportInterruptions suspends the deadlines of running tasks whose claims are left to expire. From
+// cluster version 4 on, it also keeps that expiry from counting as a lost worker. It skips cancelled
+// tasks, because earlier versions would take the report for the end of their handlers.
 func (h *hand) reportInterruptions() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for id, c := range h.claims {
-		if c.stage == started {
+		if c.stage == started && !c.stopping {
 			h.report(command.End{ID: id, Claim: c.job.Claim, How: command.EndReceived, Interrupted: true})
 		}
 	}

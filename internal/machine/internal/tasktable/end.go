@@ -28,7 +28,7 @@ func (t *Table) finish(a *table.Step, s *table.Session, c *command.Finish) comma
 			refused = append(refused, uint64(i))
 		case x.place == command.StateStopping:
 			refused = append(refused, uint64(i))
-			if e.How != command.EndCheckpoint { // its handler is still at it
+			if e.How != command.EndCheckpoint && !t.leftRunning(e) { // else its handler is still at it
 				t.stopped(a, x)
 			}
 		default:
@@ -60,7 +60,7 @@ func (t *Table) end(a *table.Step, x *task, e *command.End) {
 		t.checkpoint(x, e.Checkpoint)
 		return
 	case command.EndReceived:
-		x.extra().unconfirmed = false
+		x.extra().unconfirmed = t.leftRunning(e)
 		return
 	}
 	from := x.owner.owner
@@ -350,7 +350,7 @@ func (t *Table) dismiss(a *table.Step, s *table.Session) *owner {
 }
 
 // takeBack takes a task from a session that has ended: handed back by one that closed itself,
-// lost with one that did not, unless it cannot have started there.
+// lost with one that did not, unless it cannot have started there or its node has left in order.
 func (t *Table) takeBack(a *table.Step, x *task, crashed, alone bool) {
 	switch {
 	case x.place == command.StateStopping:

@@ -3,6 +3,7 @@ package tasktable
 import (
 	"bytes"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -22,7 +23,13 @@ func (x *task) demandReceipt(a *table.Step) {
 	}
 }
 
-// unconfirmed reports whether the task is claimed and cannot have started under that claim.
+// leftRunning reports whether e comes from a node that leaves while the attempt still runs. From
+// version 4 on, the claim then becomes unconfirmed again, so that its expiry is not counted as a loss.
+func (t *Table) leftRunning(e *command.End) bool {
+	return t.fourth() && e.How == command.EndReceived && e.Interrupted
+}
+
+// unconfirmed reports whether the task is claimed and is not to blame if that claim expires.
 func (x *task) unconfirmed() bool { return x.more != nil && x.more.unconfirmed }
 
 // progress clears a task of its losses if checkpoint differs from the stored one.

@@ -186,7 +186,7 @@ type extras struct {
 	started    int64    // wall clock of its last assignment
 	ended      int64    // wall clock of its last end
 
-	unconfirmed   bool // its worker has yet to send EndReceived
+	unconfirmed   bool // its worker has yet to send EndReceived, or see leftRunning
 	deadlineState deadlineState
 	corrected     corrected
 	counted       uint32 // task.aside, as it is in Table.asides
