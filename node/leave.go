@@ -116,7 +116,14 @@ func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) er
 	late := plan.ctx[stageRelease]
 	defer context.AfterFunc(late, func() { cancel(context.Cause(late)) })()
 	n.host.BeginLeave(release)
+	var parts sync.WaitGroup
+	parts.Go(func() {
+		stages, stop := plan.forParts()
+		defer stop()
+		n.host.Drain(release, stages)
+	})
 	running, unreleased := n.handOverWork(release, plan)
+	parts.Wait()
 	n.host.Leave(release)
 	var voteErr error
 	if !n.departure.observer {

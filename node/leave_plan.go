@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/node/internal/attach"
 )
 
 const (
@@ -19,6 +21,10 @@ const (
 
 	// overdueAfter is how long holds that nobody uses wait for functions that were told to stop.
 	overdueAfter = 5 * time.Second
+
+	// defaultLastCall is when callers of the API must have stopped if Leave has no deadline.
+	// Reservations are then interrupted after 30 s.
+	defaultLastCall = 30*time.Second + overdueAfter
 )
 
 // stage is a moment at which Leave stops waiting for something.
@@ -83,6 +89,15 @@ func newLeavePlan(ctx context.Context, forBackup func(total time.Duration) time.
 // stop once it is told to.
 func (p *leavePlan) grace() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(p.ctx[stageInterrupt], p.graceFor)
+}
+
+// forParts returns the stages that the node's parts follow.
+func (p *leavePlan) forParts() (attach.Plan, context.CancelFunc) {
+	lastCall, stop := p.ctx[stageLastCall], context.CancelFunc(func() {})
+	if _, limited := lastCall.Deadline(); !limited {
+		lastCall, stop = context.WithTimeout(lastCall, defaultLastCall)
+	}
+	return attach.Plan{Interrupt: p.ctx[stageInterrupt], LastCall: lastCall, GiveUp: p.ctx[stageGiveUp]}, stop
 }
 
 func part(reserve time.Duration, s stage) time.Duration {

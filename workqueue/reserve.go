@@ -25,6 +25,7 @@ type Reservation[T any] struct {
 	end    context.CancelCauseFunc // of ctx
 	part   func()                  // tells the executor that its worker takes nothing more
 	hooked context.Context         // ctx with the values that hooks supply
+	lapsed chan struct{}           // closed when timer has fired
 
 	mu       sync.Mutex  // guards what follows
 	timer    *time.Timer // ends ctx
@@ -119,9 +120,9 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 }
 
 func (q *Queue[T]) reservation(ctx context.Context, j *executor.Job, d time.Duration, part func()) *Reservation[T] {
-	r := &Reservation[T]{Task: q.newTask(j), queue: q, part: part, over: make(chan struct{})}
+	r := &Reservation[T]{Task: q.newTask(j), queue: q, part: part, over: make(chan struct{}), lapsed: make(chan struct{})}
 	r.ctx, r.end = context.WithCancelCause(ctx)
-	r.timer = time.AfterFunc(d, func() { r.end(ErrTimeout) })
+	r.timer = time.AfterFunc(d, func() { r.end(ErrTimeout); close(r.lapsed) })
 	return r
 }
 
@@ -145,6 +146,7 @@ func (r *Reservation[T]) wait() executor.Outcome {
 	select {
 	case <-r.over:
 	case <-r.ctx.Done():
+		r.awaitStop()
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,10 +161,38 @@ func (r *Reservation[T]) wait() executor.Outcome {
 	return r.queue.executor.Fail(r.ctx, r.job, nil, context.Cause(r.ctx))
 }
 
+// awaitStop keeps the claim of a cancelled task while its owner may still be working, as Handle does
+// until the handler returns. A remote worker learns of an interruption only when it asks, so it keeps
+// an interrupted task too. The API knows what it has promised, and calls Nack when that is over.
+func (r *Reservation[T]) awaitStop() {
+	env, cause := r.queue.engine.env, context.Cause(r.ctx)
+	var overdue <-chan time.Time
+	var interrupted <-chan struct{}
+	switch {
+	case errors.Is(cause, ErrCancelled) && !env.RemoteWorkers:
+		overdue, interrupted = time.After(r.queue.executor.Options.Lease), executor.PoolDone(r.ctx)
+	case errors.Is(cause, ErrCancelled), errors.Is(cause, ErrDraining) && env.RemoteWorkers:
+	default:
+		return
+	}
+	select {
+	case <-r.over:
+	case <-r.lapsed:
+	case <-overdue:
+	case <-interrupted:
+	case <-durable.ClaimContext(r.job).Done():
+	case <-env.Ctx.Done():
+	}
+}
+
 // Context ends when the caller has to stop, before anybody else can be given the task. Its cause
 // is [ErrTimeout], [ErrCancelled], [consensus.ErrSessionExpired] or [consensus.ErrClosed], and
 // [ErrDraining] if this node, or one that lent it the task, leaves and cannot wait any longer. It has the values of Reserve's ctx,
 // and not its end.
+//
+// A cancelled task keeps its OrderKey and its place in Concurrency until the caller has stopped and
+// calls Ack or Nack, which return [ErrCancelled]. It keeps them for one [Config].Lease at most, and
+// not beyond the time of the reservation.
 func (r *Reservation[T]) Context() context.Context { return r.hooked }
 
 // Extend gives the caller the task for d from now on. It asks nobody. The error says why the

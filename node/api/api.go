@@ -17,7 +17,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -64,7 +63,8 @@ type Config struct {
 // Handler serves the API of one node, and ends with it.
 //
 // Neither Leave, Close nor a restart of the node frees a hold while its caller may rely on it. Leave
-// stops extending sessions and gives callers up to 12 s to give back what they have. The rest expires.
+// tells callers that it is closing, and renews their sessions for as long as it waits for task handlers.
+// What was promised beyond that time expires.
 type Handler struct {
 	cfg    Config
 	name   string // of the node
@@ -83,7 +83,8 @@ type Handler struct {
 
 	serving      context.Context // ends when the node begins to leave
 	stopServing  context.CancelFunc
-	deregistered atomic.Bool // see deregisterAll
+	plan         atomic.Pointer[attach.Plan] // nil until then
+	deregistered atomic.Bool                 // see deregisterAll
 
 	quotas    quotas
 	sessions  sessionTable
@@ -124,7 +125,7 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 		h.useTokens(tokens, own)
 	}
 	detach := series.Attach(own, h.collect)
-	part := &attach.Part{BeginLeave: h.deregisterAll, Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
+	part := &attach.Part{BeginLeave: h.deregisterAll, Drain: h.drain, Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
 		h.stopServing()
 		h.keeper.Close() // the catalogue closes with the node
 		detach()
@@ -134,28 +135,4 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 		return nil, fmt.Errorf("serve the API of %s: %w", h.name, consensus.ErrClosed)
 	}
 	return h, nil
-}
-
-// leaveWait outlasts a session with the default TTL.
-const leaveWait = 12 * time.Second
-
-// leave closes each session once its caller relies on nothing.
-func (h *Handler) leave(ctx context.Context) {
-	h.stopServing()
-	ctx, cancel := context.WithTimeout(ctx, leaveWait)
-	defer cancel()
-	poll := time.NewTicker(20 * time.Millisecond)
-	defer poll.Stop()
-	for open := h.sessions.all(); len(open) > 0; open = h.sessions.all() {
-		for _, s := range open {
-			s.endIfIdle()
-		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			h.log.Warn("the node leaves while API callers have sessions: what they hold stays taken until those expire", "sessions", len(open))
-			return
-		}
-	}
-	_ = h.keeper.Release(ctx, true) // only the default session is left, which holds nothing
 }

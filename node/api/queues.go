@@ -68,9 +68,10 @@ func (h *Handler) withQueue(name string, f func(*queue) error) error {
 
 // worker claims tasks under a caller's session.
 type worker struct {
-	mu     sync.Mutex
-	engine engine // from the first ReserveTask on
-	queues map[string]*queue
+	mu      sync.Mutex
+	engine  engine // from the first ReserveTask on
+	queues  map[string]*queue
+	stopped bool // the node is leaving
 }
 
 // workerLedger gives an engine the caller's session instead of a new one.
@@ -83,8 +84,16 @@ func (l workerLedger) Open(context.Context, time.Duration) (workqueue.Claimer, e
 	if l.session.ended() != nil {
 		return nil, errLeaving // which the engine does not log
 	}
-	return ledger.ClaimerOf(l.session.cluster), nil
+	return sharedClaimer{ledger.ClaimerOf(l.session.cluster)}, nil
 }
+
+// RemoteWorkers tells the engine that its workers declare no settings, and do not see a context end.
+func (workerLedger) RemoteWorkers() {}
+
+// sharedClaimer keeps the engine from closing the session, which also has the caller's holds.
+type sharedClaimer struct{ workqueue.Claimer }
+
+func (sharedClaimer) Close(context.Context) error { return nil }
 
 func (s *callerSession) workerQueue(name string) (*queue, error) {
 	w := &s.worker
@@ -93,6 +102,8 @@ func (s *callerSession) workerQueue(name string) (*queue, error) {
 	switch {
 	case s.ctx.Err() != nil:
 		return nil, context.Cause(s.ctx)
+	case w.stopped:
+		return nil, errLeaving
 	case w.queues[name] != nil:
 		return w.queues[name], nil
 	case len(w.queues) >= maxWorkerQueues:
@@ -105,6 +116,26 @@ func (s *callerSession) workerQueue(name string) (*queue, error) {
 		w.queues[name] = q
 	}
 	return q, err
+}
+
+// stop takes no further task, and interrupts the reserved ones when interrupt ends. It may be repeated.
+func (w *worker) stop(interrupt context.Context) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.stopped && w.queues != nil {
+		w.engine.StopWorkers(interrupt)
+	}
+	w.stopped = true
+}
+
+// abandon tells the cluster that the claims which are left will expire because of a planned stop.
+func (w *worker) abandon(ctx context.Context) {
+	w.mu.Lock()
+	e := w.engine
+	w.mu.Unlock()
+	if e.Engine != nil {
+		_ = e.HandBack(ctx) // its error says that tasks are left, which the caller logs
+	}
 }
 
 func (w *worker) close() {

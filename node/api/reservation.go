@@ -96,24 +96,29 @@ func (s *callerSession) reserve(ctx context.Context, req *pb.ReserveTaskRequest)
 	return r, err
 }
 
-// retireWhenOver replaces the reservation and its payload with the answer to a later FinishTask. A task
-// that is cancelled or interrupted stays claimed until the caller finishes it or its promise has run out.
+// retireWhenOver replaces the reservation and its payload with the answer to a later FinishTask. Unless the
+// caller finishes it, a cancelled task stays claimed until its promise has run out, and one that Leave
+// has interrupted until its lease or its session ends.
 func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id string) {
 	select {
 	case <-r.task.Context().Done():
 	case <-ctx.Done():
 		return
 	}
+	cause := context.Cause(r.task.Context())
 	r.mu.Lock()
-	promised := r.promised // final, because extend fails from here on
+	until := r.promised // final, because extend fails from here on
+	if errors.Is(cause, workqueue.ErrDraining) {
+		until = r.expires
+	}
 	r.mu.Unlock()
 	select {
 	case <-r.decided:
-	case <-time.After(time.Until(promised)):
+	case <-time.After(time.Until(until)):
 	case <-ctx.Done():
 		return
 	}
-	finished, settle := r.giveUp(context.Cause(r.task.Context()))
+	finished, settle := r.giveUp(cause)
 	if err := settle(ctx); s.cluster.Valid() { // otherwise the caller may still rely on it; see endIfIdle
 		s.retire(id, finished, err)
 	}

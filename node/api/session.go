@@ -18,11 +18,18 @@ import (
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
 
-const maxTTL = time.Hour
+const (
+	maxTTL = time.Hour
+
+	// leastMargin is the time between the end of a promise and that of its lease, when Leave shortens the lease.
+	leastMargin = 2 * time.Second
+)
 
 var (
 	errSessionEnded = errors.New("the session has ended")
 	errNotRenewed   = fmt.Errorf("%w: its caller did not renew it", errSessionEnded)
+	errNodeLeft     = fmt.Errorf("%w: the node is leaving", errSessionEnded)
+	errUnfinished   = errors.New("the worker closed its session without finishing the task")
 )
 
 // callerSession is a caller's lease on a session of the cluster. The node renews the cluster's session,
@@ -42,7 +49,8 @@ type callerSession struct {
 
 	mu        sync.Mutex
 	heard     time.Time
-	ephemeral bool // keys may depend on it
+	expires   time.Time // never moves back, because the caller may rely on an earlier answer
+	ephemeral bool      // keys may depend on it
 	grants    grants
 }
 
@@ -95,6 +103,7 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 		return nil, err
 	}
 	s := &callerSession{h: h, id: h.name + "/" + rand.Text(), owner: c, cluster: cluster, closed: make(chan struct{}), heard: time.Now()}
+	s.expires = h.leaseEnd(s.heard, ttl)
 	s.ctx, s.end = context.WithCancelCause(context.Background())
 	stopped := cluster.Running() // or an operator's close, or a restore, would free the holds at once
 	h.sessions.add(s)
@@ -156,8 +165,9 @@ func (h *Handler) session(c *caller, id string) (*callerSession, error) {
 	}
 	valid := s.cluster.Valid()
 	s.mu.Lock()
-	if valid && h.serving.Err() == nil {
+	if valid {
 		s.heard = time.Now()
+		s.expires = later(s.expires, h.leaseEnd(s.heard, s.cluster.TTL()))
 	}
 	s.mu.Unlock()
 	return s, s.ended() // after the renewal, which awaitEnd has either seen or preceded
@@ -183,7 +193,8 @@ func (s *callerSession) deadline() time.Time {
 	if s.ctx.Err() != nil {
 		return time.Time{}
 	}
-	return earlier(cluster, reliableUntil(s.heard, s.cluster.TTL()))
+	own := reliableUntil(s.heard, s.expires.Sub(s.heard))
+	return earlier(earlier(cluster, own), s.expires.Add(-min(s.cluster.TTL()/5, leastMargin)))
 }
 
 func (s *callerSession) describe(c *caller) *pb.Session {
@@ -199,23 +210,9 @@ func (s *callerSession) describe(c *caller) *pb.Session {
 	return res
 }
 
-// endIfIdle ends the session unless its caller may rely on a hold, a task or a key.
-func (s *callerSession) endIfIdle() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, e := range s.grants.live {
-		if _, isService := e.grant.(registration); !isService {
-			return
-		}
-	}
-	if !s.ephemeral {
-		s.end(refuse(errSessionEnded, "the node is leaving"))
-	}
-}
-
-// awaitEnd returns when the session was ended, its caller has been silent for a TTL, or ctx has ended.
+// awaitEnd returns when the session was ended, its lease has run out, or ctx has ended.
 func (s *callerSession) awaitEnd(ctx context.Context) {
-	timer := time.NewTimer(s.cluster.TTL())
+	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for s.ctx.Err() == nil {
 		select {
@@ -224,9 +221,12 @@ func (s *callerSession) awaitEnd(ctx context.Context) {
 			s.end(refuse(errSessionEnded, "the node is closed"))
 		case <-timer.C:
 			s.mu.Lock()
-			if left := s.cluster.TTL() - time.Since(s.heard); left > 0 {
+			switch left := time.Until(s.expires); {
+			case left > 0:
 				timer.Reset(left)
-			} else {
+			case s.h.serving.Err() != nil:
+				s.end(errNodeLeft)
+			default:
 				s.end(errNotRenewed)
 			}
 			s.mu.Unlock()
@@ -235,7 +235,8 @@ func (s *callerSession) awaitEnd(ctx context.Context) {
 }
 
 // close frees what the session has. If the node is closed it frees nothing, because the caller does
-// not know that.
+// not know that. An unfinished task counts a failed attempt, as if its handler had panicked, unless
+// the node is leaving or the cluster has ended the session.
 func (s *callerSession) close(ctx context.Context) error {
 	defer s.worker.close()
 	if ctx.Err() != nil {
@@ -243,7 +244,11 @@ func (s *callerSession) close(ctx context.Context) error {
 	}
 	live := s.live()
 	var fault error
-	if errors.Is(context.Cause(s.ctx), errNotRenewed) && s.cluster.Valid() && s.h.serving.Err() == nil && len(live) > 0 {
+	silent := errors.Is(context.Cause(s.ctx), errNotRenewed) && s.cluster.Valid() && len(live) > 0
+	if s.h.serving.Err() == nil {
+		fault = errUnfinished
+	}
+	if silent {
 		fault = errNotRenewed
 		s.h.note(expired, s.owner, fmt.Sprintf("it was silent for %v, and lost %d holds, tasks or registrations", s.cluster.TTL(), len(live)))
 	}
@@ -256,8 +261,15 @@ func (s *callerSession) close(ctx context.Context) error {
 		}
 	}
 	wg.Wait()
-	if fault != nil { // so that the holds count as lost; Discard covers a failure
+	if silent { // so that the holds count as lost; Discard covers a failure
 		_, _ = s.cluster.Do(ctx, command.OpCloseSession, &command.CloseSession{Lost: true})
 	}
 	return continuing(ctx, s.cluster.Discard(ctx))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

@@ -265,7 +265,7 @@ type Session struct {
 	// Applies to the session and all its holds. It is 0 until a revoked hold is given back.
 	ValidForMs uint32  `protobuf:"varint,3,opt,name=valid_for_ms,json=validForMs,proto3" json:"valid_for_ms,omitempty"`
 	Holds      []*Hold `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
-	// The node is leaving and no longer extends the session. Finish the work, and close it.
+	// The node is leaving, and extends the session only until it must stop. Finish the work, and close it.
 	Closing       bool `protobuf:"varint,5,opt,name=closing,proto3" json:"closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -95,12 +95,23 @@ type Part struct {
 	Keepers func() []*session.Keeper
 	// BeginLeave, if set, runs while the node's own sessions are still open. It must be brief.
 	BeginLeave func(ctx context.Context)
+	// Drain, if set, ends the work of the part's callers, while the node ends its own. ctx bounds the
+	// waits for the cluster.
+	Drain func(ctx context.Context, plan Plan)
 	// Leave, if set, gives back what the part holds while the node can still make calls.
 	Leave func(ctx context.Context)
 	// Describe, if set, adds to the node's status.
 	Describe func(*operator.Details)
 	// Close stops the part without a network call, and waits for its goroutines.
 	Close func()
+}
+
+// Plan has the stages of a node's Leave. Each context ends when its stage begins, which is earlier
+// than its deadline if Leave has to hurry.
+type Plan struct {
+	Interrupt context.Context // tasks are interrupted
+	LastCall  context.Context // all work must have stopped; it always has a deadline
+	GiveUp    context.Context // work that still runs is not waited for any longer
 }
 
 // Add attaches p. It reports false if the node is closed.
@@ -157,6 +168,20 @@ func (h *Host) Leave(ctx context.Context) {
 			p.Leave(ctx)
 		}
 	}
+}
+
+// Drain calls Drain of all parts concurrently, and waits for them.
+func (h *Host) Drain(ctx context.Context, plan Plan) {
+	h.mu.Lock()
+	parts := h.parts
+	h.mu.Unlock()
+	var wg sync.WaitGroup
+	for _, p := range parts {
+		if p.Drain != nil {
+			wg.Go(func() { p.Drain(ctx, plan) })
+		}
+	}
+	wg.Wait()
 }
 
 // BeginLeave tells every part that the node is about to hand over its work.

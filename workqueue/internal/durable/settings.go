@@ -95,9 +95,10 @@ func (d *Queue) settings(ctx context.Context) error {
 }
 
 // declare sends the settings unless they are declared already. A worker passes its claims, so that
-// its declaration ends with them.
+// its declaration ends with them. Remote workers declare nothing: they cannot set anything, and an
+// empty declaration would restore the defaults when the last process with settings stops.
 func (d *Queue) declare(ctx context.Context, worker *hand) error {
-	if d.isDeclared(worker) {
+	if d.engine.RemoteWorkers || d.isDeclared(worker) {
 		return nil
 	}
 	select {

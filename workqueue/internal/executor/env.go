@@ -26,6 +26,10 @@ type Env struct {
 	Zone     string
 	Instance uint64 // random: names the volatile tasks of this engine for ever
 
+	// RemoteWorkers is set if Ledger has a method of that name. The workers are then other programs, which
+	// reserve tasks through the API. They have no Config, and they do not see a context end.
+	RemoteWorkers bool
+
 	Ctx      context.Context // ends with Close
 	stop     context.CancelCauseFunc
 	Draining chan struct{}  // closed: nothing more is started
@@ -57,6 +61,7 @@ func NewEnv(self, zone string, ledger Ledger, peers Peers, log *slog.Logger) *En
 		Instance: binary.BigEndian.Uint64(start[:]),
 		Draining: make(chan struct{}),
 	}
+	_, e.RemoteWorkers = ledger.(interface{ RemoteWorkers() })
 	e.Ctx, e.stop = context.WithCancelCause(context.Background())
 	e.Interrupted, e.Interrupt = context.WithCancel(context.Background())
 	return e

@@ -61,6 +61,9 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	defer end(nil)
 	handlers, returned := handling.Begin(headroom.ForWork(handlers), e.Draining)
 	defer returned()
+	if w.single {
+		handlers = context.WithValue(handlers, poolDoneKey{}, handlers.Done())
+	}
 	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
 	if p.serial = w.Serial; w.Batch != nil {
 		p.gathering = make(chan struct{}, 1)
@@ -264,9 +267,10 @@ func (x *Executor) PostponeRunning(ctx context.Context) (running, postponed int)
 	x.mu.Lock()
 	staff := slices.Clone(x.staff)
 	x.mu.Unlock()
-	// A task that is handed back gives up its place in Concurrency at once.
+	// A task that is handed back gives up its place in Concurrency at once, and a remote worker was
+	// promised that place.
 	mayPostpone := sync.OnceValue(func() bool {
-		if x.Options.AtMostOnce || x.Options.Concurrency != 0 || x.Options.Lease > longestPostponement {
+		if x.env.RemoteWorkers || x.Options.AtMostOnce || x.Options.Concurrency != 0 || x.Options.Lease > longestPostponement {
 			return false
 		}
 		ctx, cancel := x.env.RequestContext(ctx, settingsPatience)
@@ -289,6 +293,15 @@ func (x *Executor) PostponeRunning(ctx context.Context) (running, postponed int)
 		}
 	}
 	return running, postponed
+}
+
+type poolDoneKey struct{}
+
+// PoolDone takes the context of a task of [Executor.ServeOne]. The channel is closed when the node
+// interrupts its workers, even if a cancellation has ended that context before.
+func PoolDone(ctx context.Context) <-chan struct{} {
+	done, _ := ctx.Value(poolDoneKey{}).(<-chan struct{})
+	return done
 }
 
 // ServeOne adds a worker that runs one task. While it waits or runs it counts as one of the crew;
