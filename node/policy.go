@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
@@ -54,7 +55,7 @@ type Role struct {
 }
 
 var (
-	errNoRole     = errors.New("the policy gives this node no role")
+	errNoRole     = errors.New(access.NoRole)
 	errNotInRoles = errors.New("none of the node's roles allows it")
 	errNotInSites = errors.New("a role of the node allows it only at home: add the site to its Role.Sites")
 	errNoSites    = errors.New("none of the node's roles has Role.Sites, which calls to other sites need")

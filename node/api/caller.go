@@ -25,6 +25,7 @@ type caller struct {
 	arrived time.Time
 	token   string // if it is from Config.TokenFile
 
+	answer   *share // set by serveWithin
 	textForm *error // the answer of requireText
 }
 
@@ -124,15 +125,20 @@ func writing(kind permit.Kind, name string) permit.Access {
 // wait authorizes and runs a call that may take long. The context of f also ends when the node
 // leaves, when the caller loses the permission or its credential, and after limit unless that is 0.
 func (h *Handler) wait(ctx context.Context, c *caller, a permit.Access, limit time.Duration, f func(context.Context) error) error {
+	return h.waitWhile(ctx, h.serving, c, a, limit, f)
+}
+
+// waitWhile is wait for a call that a leaving node serves until serving ends.
+func (h *Handler) waitWhile(ctx, serving context.Context, c *caller, a permit.Access, limit time.Duration, f func(context.Context) error) error {
 	if err := h.authorize(c, 0, a); err != nil {
 		return err
 	}
-	if h.serving.Err() != nil {
+	if serving.Err() != nil {
 		return errLeaving
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(h.serving, func() { cancel(errLeaving) })()
+	defer context.AfterFunc(serving, func() { cancel(errLeaving) })()
 	if limit > 0 {
 		defer time.AfterFunc(limit, func() { cancel(errWaitOver) }).Stop()
 	}

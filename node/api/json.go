@@ -51,7 +51,7 @@ func (jsonCodec) Unmarshal(data []byte, v any) error {
 func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request, run func(context.Context, *Req, func(*Res) error) error) {
 	const codec = jsonCodec("json")
 	req := new(Req)
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMessage))
+	body, err := io.ReadAll(r.Body) // which inbound has limited
 	if err == nil {
 		err = codec.Unmarshal(body, req)
 	}
@@ -66,7 +66,6 @@ func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request
 			}
 			if !started {
 				w.Header().Set("Content-Type", "application/x-ndjson")
-				w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the lines back
 			}
 			started = true
 			_, err = w.Write(append(line, '\n'))

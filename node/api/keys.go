@@ -13,8 +13,11 @@ func (h *Handler) get(ctx context.Context, c *caller, req *pb.GetRequest) (*pb.E
 	if err := h.authorize(c, 0, reading(permit.Key, req.Key)); err != nil {
 		return nil, err
 	}
-	e, err := h.keys.Get(ctx, req.Key)
-	return entryOf(e), err
+	return readWithin(ctx, h, c, c.answer, func() (*pb.Entry, int, error) {
+		e, err := h.keys.Get(ctx, req.Key)
+		res := entryOf(e)
+		return res, sizeOf(res), err
+	})
 }
 
 func readingPrefix(prefix string) permit.Access {
@@ -25,21 +28,13 @@ func (h *Handler) scan(ctx context.Context, c *caller, req *pb.ScanRequest) (*pb
 	if err := h.authorize(c, 0, readingPrefix(req.Prefix)); err != nil {
 		return nil, err
 	}
-	page, err := h.keys.ScanPage(ctx, kv.Range{Prefix: req.Prefix, Start: string(req.Cursor), Limit: int(min(req.Limit, 1<<20))})
-	res := &pb.ScanResponse{Cursor: []byte(page.Next.Start)}
-	for _, e := range page.Entries {
-		res.Entries = append(res.Entries, entryOf(e))
-	}
-	return res, err
-}
-
-func (h *Handler) watch(ctx context.Context, c *caller, req *pb.WatchRequest, send func(*pb.Change) error) error {
-	var opts []kv.ReadOption
-	if req.AfterRevision != nil {
-		opts = append(opts, kv.From(kv.Rev(*req.AfterRevision)))
-	}
-	return h.wait(ctx, c, readingPrefix(req.Prefix), 0, func(ctx context.Context) error {
-		return forward(ctx, h.keys.Watch(ctx, req.Prefix, opts...), changeOf, send)
+	return readWithin(ctx, h, c, c.answer, func() (*pb.ScanResponse, int, error) {
+		page, err := h.keys.ScanPage(ctx, kv.Range{Prefix: req.Prefix, Start: string(req.Cursor), Limit: int(min(req.Limit, 1<<20))})
+		res := &pb.ScanResponse{Cursor: []byte(page.Next.Start)}
+		for _, e := range page.Entries {
+			res.Entries = append(res.Entries, entryOf(e))
+		}
+		return res, sizeOf(res), err
 	})
 }
 

@@ -77,6 +77,9 @@ func (h *Handler) collect(add series.Add) {
 	for c, n := range h.quotas.open() {
 		add(series.APIOpen, float64(n), classNames[c])
 	}
+	for _, b := range h.quotas.budgets.ofBytes() {
+		add(series.APIBytes, float64(b.inUse()), b.name)
+	}
 	h.problems.mu.Lock()
 	seen := h.problems.seen
 	h.problems.mu.Unlock()

@@ -20,7 +20,8 @@ type usage [classes]int
 
 // quotas counts what each caller has open.
 type quotas struct {
-	limits usage
+	limits  usage
+	budgets budgets
 
 	mu    sync.Mutex
 	used  map[string]usage // only callers that have something
@@ -52,6 +53,12 @@ func (q *quotas) release(caller string, c class) {
 	if q.used[caller] = u; u == (usage{}) {
 		delete(q.used, caller)
 	}
+}
+
+func (q *quotas) has(caller string, c class) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.used[caller][c] > 0
 }
 
 func (q *quotas) open() usage {

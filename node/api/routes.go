@@ -10,6 +10,8 @@ import (
 
 	"connectrpc.com/connect"
 	"connectrpc.com/grpcreflect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/structpb"
 
@@ -26,12 +28,14 @@ const (
 type route struct {
 	name    string
 	class   class
+	request protoreflect.MessageDescriptor // nil for reflection
 	handler http.Handler
 	results [len(outcomes)]atomic.Uint64
 }
 
 func (h *Handler) addRoutes() error {
 	h.routes, h.errors = map[string]*route{}, connect.NewErrorWriter(handlerOptions)
+	h.quotas.budgets.init(h.quotas.limits[ordinary], h.quotas.limits[waiting])
 	unary(h, "OpenSession", ordinary, h.openSession)
 	unary(h, "RenewSession", urgent, h.renewSession)
 	unary(h, "CloseSession", urgent, h.closeSession)
@@ -67,8 +71,8 @@ func (h *Handler) addRoutes() error {
 	add := func(path string, handler http.Handler) {
 		h.routes[path+"ServerReflectionInfo"] = &route{name: "ServerReflectionInfo", class: waiting, handler: handler}
 	}
-	add(grpcreflect.NewHandlerV1(reflector, handlerOptions))
-	add(grpcreflect.NewHandlerV1Alpha(reflector, handlerOptions))
+	add(grpcreflect.NewHandlerV1(reflector, handlerOptions, connect.WithReadMaxBytes(freeBytes)))
+	add(grpcreflect.NewHandlerV1Alpha(reflector, handlerOptions, connect.WithReadMaxBytes(freeBytes)))
 	return errors.Join(files.RegisterFile(pb.File_clatter_proto), files.RegisterFile(structpb.File_google_protobuf_struct_proto))
 }
 
@@ -90,16 +94,19 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer h.quotas.release(c.Name, rt.class)
-	rt.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
+	h.serveWithin(rt, c, w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 }
 
 func unary[Req, Res any](h *Handler, name string, cl class, serve func(context.Context, *caller, *Req) (*Res, error)) {
-	rt := &route{name: name, class: cl}
+	rt := &route{name: name, class: cl, request: descriptorOf[Req]()}
 	rt.handler = connect.NewUnaryHandler(Path+name, func(ctx context.Context, req *connect.Request[Req]) (*connect.Response[Res], error) {
 		c := ctx.Value(callerKey{}).(*caller)
 		ctx, cancel := withDeadline(ctx, cl)
 		defer cancel()
 		res, err := serve(ctx, c, req.Msg)
+		if err == nil {
+			err = c.chargeAnswer(ctx, res)
+		}
 		if err = h.answer(rt, c, err); err != nil {
 			return nil, err
 		}
@@ -109,20 +116,16 @@ func unary[Req, Res any](h *Handler, name string, cl class, serve func(context.C
 }
 
 func stream[Req, Res any](h *Handler, name string, serve func(context.Context, *caller, *Req, func(*Res) error) error) {
-	rt := &route{name: name, class: waiting}
+	rt := &route{name: name, class: waiting, request: descriptorOf[Req]()}
 	run := func(ctx context.Context, req *Req, send func(*Res) error) error {
 		c := ctx.Value(callerKey{}).(*caller)
-		return h.answer(rt, c, serve(ctx, c, req, func(res *Res) error {
-			if err := send(res); err != nil {
-				return refuse(context.Canceled, "%v", err)
-			}
-			return nil
-		}))
+		return h.answer(rt, c, serve(ctx, c, req, func(res *Res) error { return sendWithin(ctx, h, c, res, send) }))
 	}
 	framed := connect.NewServerStreamHandler(Path+name, func(ctx context.Context, req *connect.Request[Req], out *connect.ServerStream[Res]) error {
 		return run(ctx, req.Msg, out.Send)
 	}, handlerOptions)
 	rt.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the messages back
 		if strings.HasPrefix(r.Header.Get("Content-Type"), "application/json") {
 			serveLines(h, w, r, run)
 		} else {
@@ -130,6 +133,10 @@ func stream[Req, Res any](h *Handler, name string, serve func(context.Context, *
 		}
 	})
 	h.routes[Path+name] = rt
+}
+
+func descriptorOf[Message any]() protoreflect.MessageDescriptor {
+	return any(new(Message)).(proto.Message).ProtoReflect().Descriptor()
 }
 
 // withDeadline ends a call shortly before its caller gives up, so that the caller learns the outcome.
@@ -143,7 +150,8 @@ func withDeadline(ctx context.Context, cl class) (context.Context, context.Cance
 	return context.WithTimeout(ctx, callTimeout)
 }
 
+// handlerOptions has no limit on requests, because inbound has applied it.
 var handlerOptions = connect.WithHandlerOptions(
-	connect.WithReadMaxBytes(maxMessage), connect.WithCompressMinBytes(64<<10),
+	connect.WithCompressMinBytes(64<<10),
 	connect.WithCodec(jsonCodec("json")), connect.WithCodec(jsonCodec("json; charset=utf-8")),
 )

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// streamWindow is how much of a request HTTP/2 accepts before the handler reads it.
+const streamWindow = 64 << 10
+
 // Serve serves HTTP/1.1 and HTTP/2 on l, and closes it. It returns nil when the node has left or is
 // closed, so callers can still give back their holds during Leave.
 //
@@ -28,13 +31,18 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 	if config != nil && config.ClientAuth >= tls.VerifyClientCertIfGiven && config.ClientCAs == nil && config.GetConfigForClient == nil {
 		return invalid("the TLS configuration of the API has no ClientCAs, so it would accept certificates of any public authority")
 	}
-	limits := h.quotas.limits
+	// Above the limits, so that a client is refused and does not queue its renewals behind its watches.
+	streams := 2 * (h.quotas.limits[ordinary] + h.quotas.limits[urgent] + h.quotas.limits[waiting])
 	server := &http.Server{
 		Handler: h, TLSConfig: config.Clone(), Protocols: new(http.Protocols), MaxHeaderBytes: 64 << 10,
-		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
-		// Above the limits, so that a client is refused and does not queue its renewals behind its watches.
-		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 2 * (limits[ordinary] + limits[urgent] + limits[waiting]), SendPingTimeout: time.Minute},
-		ErrorLog: slog.NewLogLogger(h.log.Handler(), slog.LevelWarn),
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: readTimeout, IdleTimeout: 2 * time.Minute,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: streams, SendPingTimeout: time.Minute, WriteByteTimeout: writeTimeout, MaxReadFrameSize: 16 << 10,
+			// Requests that wait for memory buffer little, and together cannot fill the connection's window.
+			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: min(streams, 1<<14) * streamWindow,
+		},
+		BaseContext: func(net.Listener) context.Context { return context.WithValue(context.Background(), ownServer{}, true) },
+		ErrorLog:    slog.NewLogLogger(h.log.Handler(), slog.LevelWarn),
 	}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetHTTP2(true)

@@ -1,0 +1,276 @@
+package api
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/clatter-go/clatter/internal/access"
+)
+
+const (
+	envelopeBytes = 5 // gRPC's flags and length
+	readTimeout   = time.Minute
+)
+
+// ownServer marks the contexts of [Handler.Serve]; see inbound.mayWait.
+type ownServer struct{}
+
+// serveWithin serves a call within the caller's budgets.
+func (h *Handler) serveWithin(rt *route, c *caller, w http.ResponseWriter, r *http.Request) {
+	out := newTimedWriter(w)
+	defer out.finish()
+	b := &h.quotas.budgets.ordinary
+	if rt.class == urgent {
+		b = &h.quotas.budgets.urgent
+	}
+	c.answer = b.answers.shareOf(c)
+	defer c.answer.release()
+	in := &inbound{h: h, rt: rt, c: c, r: r, w: out, share: b.requests.shareOf(c), overdraft: b.overdraft.shareOf(c)}
+	defer in.release()
+	err := in.admit()
+	if err == nil {
+		rt.handler.ServeHTTP(out, r)
+		return
+	}
+	in.release()
+	// Many clients read no answer before they have sent all. A caller without a role gets no such service.
+	if r.ProtoMajor == 1 && !in.denied {
+		_, _ = io.CopyN(io.Discard, r.Body, 4*maxMessage) // the refusal follows in any case
+	}
+	if _, ok := errors.AsType[*connect.Error](err); ok {
+		rt.results[notApplied].Add(1)
+	} else {
+		err = h.answer(rt, c, err)
+	}
+	_ = h.errors.Write(out, r, err) // it fails if the caller has gone
+}
+
+// inbound reads a request before Connect does, which would buffer, decompress and decode it without
+// any account of the memory.
+type inbound struct {
+	h  *Handler
+	rt *route
+	c  *caller
+	r  *http.Request
+	w  http.ResponseWriter
+
+	share, overdraft *share
+
+	headerBytes int
+	timed       bool // there is a read deadline
+	large       bool // the request is charged, and the caller has been checked for that
+	denied      bool
+}
+
+func (in *inbound) release() {
+	in.share.release()
+	in.overdraft.release()
+}
+
+func tooLarge() error {
+	return connect.NewError(connect.CodeResourceExhausted, fmt.Errorf("the request is larger than %d bytes", maxMessage))
+}
+
+func unreadable(err error) error {
+	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("read the request: %w", err))
+}
+
+// admit replaces the request's body with its message, uncompressed, once that is counted and charged.
+func (in *inbound) admit() error {
+	header := in.r.Header
+	for name, values := range header {
+		for _, v := range values {
+			in.headerBytes += len(name) + len(v) + 32 // as HTTP/2 counts a field
+		}
+	}
+	if in.rt.request == nil { // reflection is a stream of small requests
+		return in.share.demand(in.headerBytes)
+	}
+	kind := strings.ToLower(header.Get("Content-Type"))
+	read := in.readPlain
+	if strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+") {
+		read = in.readEnvelope
+	}
+	envelope, message, err := read()
+	if err != nil {
+		return err
+	}
+	if in.timed { // the call may wait for longer
+		_ = http.NewResponseController(in.w).SetReadDeadline(time.Time{})
+	}
+	isJSON := strings.Contains(kind, "json")
+	if field := inlineFields[in.rt.name]; isJSON && field != "" && bytes.Contains(message, []byte(`"`+field+`"`)) && in.h.keepsText(in.r.Context(), in.c) {
+		message = inlineAsText(message, field)
+	}
+	elements, err := countElements(in.rt, message, isJSON)
+	if err != nil {
+		return err
+	}
+	if err := in.charge(len(message) + elements*elementBytes); err != nil {
+		return err
+	}
+	if len(envelope) == envelopeBytes {
+		binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
+	}
+	in.r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(envelope), bytes.NewReader(message))) // which drops what was read
+	return nil
+}
+
+// inlineFields are the fields of type google.protobuf.Value, by method.
+var inlineFields = map[string]string{"SubmitTask": "payload", "FinishTask": "result"}
+
+// mayWait reports whether the request can wait for memory. On HTTP/2 its unread body must not fill
+// the window of a connection that also carries renewals, which only Serve rules out.
+func (in *inbound) mayWait() bool {
+	return in.headerBytes <= freeBytes && (in.r.ProtoMajor < 2 || in.r.Context().Value(ownServer{}) != nil)
+}
+
+// charge sets what the request holds beside its header.
+func (in *inbound) charge(size int) error {
+	if size += in.headerBytes; size > freeBytes && !in.large {
+		in.large = true
+		// A caller that has lost its role may still finish its tasks.
+		if in.rt.class != urgent || !in.h.quotas.has(in.c.Name, sessions) {
+			if denied := access.WithoutRole(in.h.host.Access, in.c.Identity); denied != nil {
+				in.denied = true
+				return denied
+			}
+		}
+	}
+	switch held := in.share.held; {
+	case in.share.try(size):
+		return nil
+	case !in.mayWait():
+		return in.share.demand(size)
+	case held <= 2*freeBytes:
+		return in.share.await(in.r.Context(), size)
+	case size <= 2*held: // not worth a wait
+		return nil
+	}
+	// The request must keep its share for what it has read, so it cannot wait for others to free theirs.
+	return in.overdraft.await(in.r.Context(), 1)
+}
+
+// read reads size bytes, or up to the end if size is negative.
+func (in *inbound) read(size int64) ([]byte, error) {
+	if size > maxMessage {
+		return nil, tooLarge()
+	}
+	if size < 0 {
+		return in.readToEnd()
+	}
+	if err := in.prepare(int(size)); err != nil {
+		return nil, err
+	}
+	message := make([]byte, size)
+	if _, err := io.ReadFull(in.r.Body, message); err != nil {
+		return nil, unreadable(err)
+	}
+	// This also lets the server notice when the caller goes away.
+	if n, err := io.CopyN(io.Discard, in.r.Body, 1); n > 0 {
+		return nil, connect.NewError(connect.CodeUnimplemented, errors.New("the request has more than one message"))
+	} else if !errors.Is(err, io.EOF) {
+		return nil, unreadable(err)
+	}
+	return message, nil
+}
+
+// prepare charges size bytes that have yet to arrive, and limits how long they may take.
+func (in *inbound) prepare(size int) error {
+	err := in.charge(size)
+	if err == nil && size > freeBytes {
+		in.timed = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(readTimeout)) == nil
+	}
+	return err
+}
+
+// readToEnd reads a body of unknown length. If it may wait, it claims the maximum at once, because
+// what it has read is not charged while it waits.
+func (in *inbound) readToEnd() (message []byte, err error) {
+	for limit := freeBytes / 2; ; {
+		if err := in.prepare(limit); err != nil {
+			return nil, err
+		}
+		buf := bytes.NewBuffer(message)
+		if _, err := buf.ReadFrom(io.LimitReader(in.r.Body, int64(limit+1-len(message)))); err != nil {
+			return nil, unreadable(err)
+		}
+		switch message = buf.Bytes(); {
+		case len(message) <= limit:
+			return message, nil
+		case limit == maxMessage:
+			return nil, tooLarge()
+		case in.mayWait():
+			limit = maxMessage
+		default:
+			limit = min(4*limit, maxMessage)
+		}
+	}
+}
+
+func (in *inbound) readPlain() (envelope, message []byte, err error) {
+	size := in.r.ContentLength
+	if size == 0 || in.r.Header.Get("Content-Length") == "" { // middleware that replaces the body removes the header
+		size = -1
+	}
+	compressed := in.r.Header.Get("Content-Encoding") == "gzip"
+	if message, err = in.read(size); err == nil && compressed && len(message) > 0 {
+		in.r.Header.Del("Content-Encoding")
+		message, err = in.decompress(message)
+	}
+	return nil, message, err
+}
+
+// readEnvelope leaves a short or unusual envelope for Connect to refuse.
+func (in *inbound) readEnvelope() (envelope, message []byte, err error) {
+	envelope = make([]byte, envelopeBytes)
+	if n, err := io.ReadFull(in.r.Body, envelope); err != nil {
+		return envelope[:n], nil, nil
+	}
+	message, err = in.read(int64(binary.BigEndian.Uint32(envelope[1:])))
+	compressed := envelope[0]&1 != 0 && slices.Contains([]string{in.r.Header.Get("Grpc-Encoding"), in.r.Header.Get("Connect-Content-Encoding")}, "gzip")
+	if err == nil && compressed && len(message) > 0 {
+		envelope[0] &^= 1
+		message, err = in.decompress(message)
+	}
+	return envelope, message, err
+}
+
+// decompress takes two passes: the first one only learns the size.
+func (in *inbound) decompress(compressed []byte) ([]byte, error) {
+	size, err := gunzip(io.Discard, compressed)
+	if err != nil {
+		return nil, err
+	}
+	if err := in.charge(len(compressed) + size); err != nil {
+		return nil, err
+	}
+	message := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	_, err = gunzip(message, compressed)
+	return message.Bytes(), err
+}
+
+func gunzip(to io.Writer, compressed []byte) (int, error) {
+	z, err := gzip.NewReader(bytes.NewReader(compressed))
+	if err != nil {
+		return 0, unreadable(err)
+	}
+	switch n, err := io.Copy(to, io.LimitReader(z, maxMessage+1)); {
+	case err != nil:
+		return 0, unreadable(err)
+	case n > maxMessage:
+		return 0, tooLarge()
+	default:
+		return int(n), nil
+	}
+}
