@@ -35,7 +35,7 @@ type route struct {
 
 func (h *Handler) addRoutes() error {
 	h.routes, h.errors = map[string]*route{}, connect.NewErrorWriter(handlerOptions)
-	h.quotas.budgets.init(h.quotas.limits[ordinary], h.quotas.limits[waiting])
+	h.quotas.init()
 	unary(h, "OpenSession", ordinary, h.openSession)
 	unary(h, "RenewSession", urgent, h.renewSession)
 	unary(h, "CloseSession", urgent, h.closeSession)
