@@ -1,18 +1,32 @@
-# Sourced by .ci/run: checks the API's generated code, and calls agents with clients in other languages.
+# Sourced by .ci/run: checks the API's generated code and the clients in other languages, and runs those against agents.
 
+# conda-forge also supplies Python, with mypy, and Node.js, because Debian's is too old for ESLint.
 need_api_tools() {
-	local packages=(buf=1.66.0 grpcurl=1.9.3) missing=() tool
-	local dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-api-tools
-	PATH=$PATH:$dir/bin
-	if ! { command -v buf && command -v grpcurl; } >/dev/null; then
-		command -v micromamba >/dev/null || fail "install micromamba, or put buf and grpcurl in PATH"
+	local packages=(buf=1.66.0 grpcurl=1.9.3 mypy=2.3.0 nodejs=22 python=3.11 ruff=0.16.9) missing=() tool dir
+	dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-api-tools-$(cksum <<<"${packages[*]}" | cut -d' ' -f1)
+	if [ ! -x "$dir/bin/mypy" ] && command -v micromamba >/dev/null; then
 		micromamba create -y -q -p "$dir" --override-channels -c conda-forge "${packages[@]}"
 	fi
-	for tool in curl npm openssl python3; do # npm brings Node.js
+	PATH=$dir/bin:$PATH
+	for tool in buf grpcurl mypy npm python3 ruff; do
+		command -v $tool >/dev/null || fail "$tool is missing: install micromamba, or put these in PATH: ${packages[*]}"
+	done
+	for tool in curl openssl; do
 		command -v $tool >/dev/null || missing+=("$tool")
 	done
 	[ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
 }
+
+# lint_clients checks a copy, so that node_modules and the tools' caches stay out of the checkout.
+lint_clients() (
+	cp examples/clients/clatter.{py,mjs} "$1"/*.{py,mjs,toml} "$1"/tsconfig.json "$tmp"
+	cd "$tmp"
+	ruff check --quiet ./*.py
+	ruff format --quiet --diff ./*.py
+	mypy --strict --python-version 3.10 ./*.py
+	node_modules/.bin/eslint --max-warnings 0 ./*.mjs
+	node_modules/.bin/tsc
+)
 
 step_api() {
 	local clients=node/api/testdata/clients
@@ -20,6 +34,7 @@ step_api() {
 	env -C node/api/clatterv1 buf generate --output "$tmp"
 	diff -u node/api/clatterv1/clatter.pb.go "$tmp/clatter.pb.go" || fail "the generated code is outdated: run go generate ./node/api/..."
 	cp $clients/package{,-lock}.json "$tmp"
-	env -C "$tmp" npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier
-	NODE_PATH=$tmp/node_modules go test ${CI_TEST_FLAGS:-} -count=1 -parallel 4 ./$clients
+	env -C "$tmp" npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
+	lint_clients $clients
+	NODE_PATH=$tmp/node_modules go test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 ./$clients # the tests mostly wait
 }

@@ -2,18 +2,12 @@
 package clients
 
 import (
-	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
-	"log"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,85 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
-
-var clatter string // the binary
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "clients")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	clatter = filepath.Join(dir, "clatter")
-	if out, err := exec.Command("go", "build", "-o", clatter, "../../../cmd/clatter").CombinedOutput(); err != nil {
-		log.Panicf("%v: %s", err, out)
-	}
-	m.Run()
-}
-
-// start runs a program until the test ends, and returns a function that reads its next line.
-func start(t *testing.T, name string, args ...string) (*exec.Cmd, func() string) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Stderr = t.Output()
-	out, err := cmd.StdoutPipe()
-	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	lines := bufio.NewScanner(out)
-	return cmd, func() string {
-		require.True(t, lines.Scan(), "%s has ended", name)
-		return lines.Text()
-	}
-}
-
-// run returns what a program prints, followed by its error.
-func run(t *testing.T, name string, args ...string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, name, args...).CombinedOutput()
-	if err != nil {
-		return fmt.Sprint(string(out), err)
-	}
-	return string(out)
-}
-
-type agent struct {
-	Name, Addr, API string
-	cmd             *exec.Cmd
-}
-
-func startAgent(t *testing.T, args ...string) agent {
-	cmd, next := start(t, clatter, append([]string{"agent", "--output", "json", "--listen", "127.0.0.1:0", "--api", "127.0.0.1:0"}, args...)...)
-	text := next()
-	for !json.Valid([]byte(text)) {
-		text += next()
-	}
-	a := agent{cmd: cmd}
-	require.NoError(t, json.Unmarshal([]byte(text), &a))
-	return a
-}
-
-func (a agent) url(method string) string { return a.API + "/clatter.v1.Clatter/" + method }
-
-func TestTheExamplesOfTheManualWork(t *testing.T) {
-	t.Parallel()
-	a := startAgent(t)
-	page, err := os.ReadFile("../../../../docs/api.md")
-	require.NoError(t, err)
-	example := func(first string) string {
-		code := regexp.MustCompile("(?m)^" + first + "[^`]*").FindString(string(page))
-		require.Contains(t, code, "localhost:7950")
-		return strings.ReplaceAll(code, "localhost:7950", a.API)
-	}
-	require.Regexp(t, `(?s)"id":.*"value": "1"`, run(t, "sh", "-ec", example("curl ")))
-	require.Regexp(t, `^mail to ops@example.com under token \d+\n$`, run(t, "python3", "-c", example("import ")))
-	require.Contains(t, run(t, "curl", "-s", "-d", "{}", a.url("Get")), "Content-Type: application/json")
-	require.Contains(t, run(t, "grpcurl", "-v", "-plaintext", "-d", `{"key":"k"}`, a.API, "clatter.v1.Clatter/Get"), "clatter-outcome: not-applied")
-}
 
 func TestWatchesFollowAHealthCheckUntilTheAgentLeaves(t *testing.T) {
 	t.Parallel()
@@ -183,76 +100,28 @@ func TestCertificatesAndTokensNameCallersForThePolicy(t *testing.T) {
 	}
 }
 
-type (
-	number struct{ N int }
-	square struct {
-		Value  int    `json:"square"`
-		Worker string `json:"by"`
-	}
-)
-
-func TestNodeJSKeepsItsLockAndWorksWhileTheLeaderIsKilled(t *testing.T) {
+func TestAGeneratedGRPCClientHoldsALockAndFinishesAGoTask(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
-	defer cancel()
-	first := startAgent(t, "--dir", t.TempDir())
-	voters := map[string]agent{first.Name: first}
-	for range 2 {
-		a := startAgent(t, "--dir", t.TempDir(), "--join", first.Addr)
-		voters[a.Name] = a
-	}
-	sidecar := startAgent(t, "--non-voter", "--join", first.Addr)
-	n, err := node.Start(ctx, node.Config{Listen: "127.0.0.1:0", Join: []string{first.Addr}, NonVoter: true, Logger: slog.New(slog.DiscardHandler)})
+	ctx, a := limited(t), startAgent(t)
+	n := join(t, a)
+	q, err := workqueue.Open[struct{ N int }](n, "squares", workqueue.Config{})
 	require.NoError(t, err)
-	defer func() { require.NoError(t, n.Close()) }()
-	status := func() node.Status { s, _ := n.Status(ctx); return s }
-	require.Eventually(t, func() bool { return len(status().Voters) == 3 }, time.Minute, 50*time.Millisecond)
+	id, err := q.Submit(ctx, struct{ N int }{7})
+	require.NoError(t, err)
 
-	js, next := start(t, "node", "worker.js", sidecar.API)
-	token := next()
-	q, err := workqueue.Open[number](n, "squares", workqueue.Config{})
-	require.NoError(t, err)
-	go func() {
-		_ = q.Handle(ctx, func(_ context.Context, task *workqueue.Task[number]) error { // it ends with the node
-			<-time.After(50 * time.Millisecond)
-			return task.SetResult(square{task.Payload.N * task.Payload.N, "go"})
-		}, workqueue.Workers{N: 2})
-	}()
-	done := map[string]int64{}
-	batch := func(meanwhile func()) {
-		ids := make([]workqueue.TaskID, 40)
-		for i := range ids {
-			ids[i], err = q.Submit(ctx, number{i})
-			require.NoError(t, err)
-		}
-		meanwhile()
-		for i, id := range ids {
-			result, err := q.Wait(ctx, id)
-			require.NoError(t, err)
-			var got square
-			require.NoError(t, result.Into(&got))
-			require.Equal(t, i*i, got.Value)
-			done[got.Worker]++
-		}
-	}
-	untilBothHaveWorked := func() {
-		for byJS, byGo := done["js"], done["go"]; done["js"] == byJS || done["go"] == byGo; {
-			batch(func() {})
-		}
-	}
-	untilBothHaveWorked()
-	batch(func() { require.NoError(t, voters[status().Leader].cmd.Process.Kill()) })
-	untilBothHaveWorked()
-	counted, err := n.Counter("by-js").Get(ctx)
-	require.NoError(t, err)
-	require.Equal(t, done["js"], counted)
+	printed := run(t, "node", "grpc.js", a.API)
 	info, err := n.Mutex("report").Info(ctx)
 	require.NoError(t, err)
-	require.Len(t, info.Holders, 1)
-	require.Equal(t, token, fmt.Sprint(uint64(info.Holders[0].Token)))
-
-	require.NoError(t, js.Process.Kill())
-	_, err = n.Mutex("report").Lock(ctx)
-	require.NoError(t, err, "a dead caller loses its lock although its agent lives")
-	require.Contains(t, run(t, clatter, "doctor", "--output", "json", "--addr", sidecar.Addr), "api_expired")
+	require.Len(t, info.Holders, 1, printed)
+	require.Equal(t, fmt.Sprintln(uint64(info.Holders[0].Token), "locked"), printed)
+	result, err := q.Wait(ctx, id)
+	require.NoError(t, err)
+	var got struct {
+		Value int `json:"square"`
+	}
+	require.NoError(t, result.Into(&got))
+	require.Equal(t, 49, got.Value)
+	counted, err := n.Counter("squared").Get(ctx)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, counted)
 }

@@ -1,0 +1,560 @@
+// A client of clatter's API for Node.js 20.3 or newer. Copy this file; docs/api.md is the manual.
+import { randomUUID } from 'node:crypto';
+import http from 'node:http';
+import https from 'node:https';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** @typedef {Record<string, any>} Message A request or an answer, with the JSON names of clatter.proto. */
+/** @typedef {{token?: string, tls?: import('node:tls').SecureContextOptions, ttlMs?: number, log?: Log}} Options */
+/** @typedef {(what: string, error: unknown) => void} Log */
+
+const SILENCE_MS = 15_000; // an agent answers within 10 s, and a watch shows a sign of life every 2 s
+const PATIENCE_MS = 30_000; // for repeats; the cluster remembers a request ID for at least a minute
+const TRANSIENT = ['unknown', 'no-quorum', 'closing', 'timeout', 'caller-limit'];
+const GONE = ['session-expired', 'wrong-node', 'lost'];
+const WITH_ID = ['Put', 'Delete', 'Txn', 'AddCounter', 'Allow', 'SubmitTask', 'Lock', 'Campaign', 'ReserveTask'];
+
+/** A failed call. If outcome is "unknown" instead of "not-applied", it may have taken effect. */
+export class CallError extends Error {
+  /** @param {string} message @param {string} reason */
+  constructor(message, reason, outcome = 'unknown') {
+    super(`${reason}: ${message}`);
+    this.reason = reason;
+    this.outcome = outcome;
+  }
+}
+
+/** The work under a lease must stop. The message is the lease's reason. */
+export class Stopped extends Error {}
+
+/** The client was closed before the lock was granted. */
+export class Closed extends Error {}
+
+/** JSON text that is sent unchanged as a payload or a result. */
+export class RawJSON extends String {}
+
+/** A lock, a leadership or a task. The client renews it until your code returns. */
+export class Lease {
+  #session;
+  #stop = new AbortController();
+  /** Aborted as soon as there is a reason to stop. */
+  signal = this.#stop.signal;
+  /** Why to stop: "expired", "lost", "revoked" or "closing". */
+  reason = '';
+  _ended = false;
+
+  /** @param {Session} session @param {Message} grant @param {number} sent */
+  constructor(session, grant, sent) {
+    this.id = String(grant.hold ?? grant.reservation);
+    /** The fencing token. As a number it would be rounded. */
+    this.token = BigInt(grant.token);
+    this.#session = session;
+    this._deadline = sent + Number(grant.validForMs);
+  }
+
+  /** Whether nobody else can have it at this moment, also if timers are late. Once false, it stays false. */
+  get valid() {
+    if (performance.now() >= this._deadline) this._end('expired');
+    return !this._ended;
+  }
+
+  /** Whether there is a reason to stop. A hold that is asked back is still valid. */
+  get stopping() {
+    return !this.valid || this.signal.aborted;
+  }
+
+  /** Whether the agent or the client is shutting down. That stops a hold, but a task may finish. */
+  get closing() {
+    return this.#session.closing;
+  }
+
+  /** Waits, but throws Stopped as soon as there is a reason to stop. @param {number} ms */
+  async sleep(ms) {
+    await pause(ms, this.signal);
+    if (this.stopping) throw this.signal.reason;
+  }
+
+  /**
+   * Calls the agent that granted the lease. No other agent accepts its ID as a guard.
+   * @param {string} method @param {Message} fields
+   */
+  call(method, fields) {
+    return this.#session.call(method, fields);
+  }
+
+  /**
+   * Writes a key, unless the cluster has ended this lock or leadership.
+   * @param {string} key @param {string | Uint8Array} value
+   */
+  async put(key, value) {
+    await this.call('Put', { key, value: Buffer.from(value).toString('base64'), guard: this.id });
+  }
+
+  /** @param {string} reason */
+  _stop(reason) {
+    this.reason ||= reason;
+    this.#stop.abort(new Stopped(this.reason));
+  }
+
+  /** @param {string} reason */
+  _end(reason) {
+    this._ended = true;
+    this._stop(reason);
+  }
+}
+
+/** One attempt of a task. payloadJson is the exact text, and payload is its parsed form. */
+export class Task extends Lease {
+  /** @param {Session} session @param {Message} grant @param {number} sent */
+  constructor(session, grant, sent) {
+    super(session, grant, sent);
+    this.taskId = String(grant.id);
+    this.attempt = Number(grant.attempt);
+    this.payloadJson = String(grant.payloadJson);
+  }
+
+  get payload() {
+    return JSON.parse(this.payloadJson);
+  }
+}
+
+/** Calls the first of the agents' URLs, and the next one when that fails. */
+export class Client {
+  #transport;
+  #ttlMs;
+  #closed = new AbortController();
+  /** @type {Set<Session>} */
+  #sessions = new Set();
+
+  /** @param {string[]} agents @param {Options} options */
+  constructor(agents, { token, tls, ttlMs = 0, log = (what, error) => console.warn(`clatter: ${what}: ${error}`) } = {}) {
+    this.#transport = new Transport(agents, { token, tls }, log);
+    this.#ttlMs = ttlMs; // of sessions; 0 is the agent's default
+  }
+
+  /** Ends waits and watches, and tells holders to stop. Running tasks may finish. */
+  close() {
+    this.#closed.abort();
+    for (const session of this.#sessions) session.windDown();
+  }
+
+  /**
+   * Makes a call that needs no session. It is repeated for up to 30 s, and takes effect once.
+   * @param {string} method @param {Message} fields
+   */
+  async call(method, fields) {
+    return (await this.#transport.repeat(method, fields)).answer;
+  }
+
+  /**
+   * Adds a task and returns its ID.
+   * @param {string} queue @param {unknown} payload @param {Message} options Fields of SubmitTaskRequest.
+   */
+  async submit(queue, payload, options = {}) {
+    return String((await this.call('SubmitTask', { queue, payloadJson: encode(payload), ...options })).id);
+  }
+
+  /**
+   * Holds a lock while run runs, and throws Stopped if the lock did not last to its end.
+   * @template T
+   * @param {string} name @param {(hold: Lease) => T} run @param {Message} options Fields of LockRequest.
+   */
+  async lock(name, run, options = {}) {
+    const { session, hold } = await this.#acquire('Lock', { name, ...options });
+    try {
+      const result = await run(hold);
+      if (!hold.valid) throw hold.signal.reason;
+      return result;
+    } finally {
+      await session.close();
+    }
+  }
+
+  /**
+   * Calls run for each leadership, until close or until it ends without a reason to stop.
+   * @param {string} name @param {(hold: Lease) => unknown} run @param {string | Uint8Array} value
+   */
+  async lead(name, run, value = '') {
+    while (!this.#closed.signal.aborted) {
+      let held;
+      try {
+        held = await this.#acquire('Campaign', { name, value: Buffer.from(value).toString('base64') });
+        await run(held.hold);
+        if (!held.hold.stopping) return;
+      } catch (error) {
+        const told = held?.hold.stopping && (isStop(error) || error instanceof CallError);
+        if (!told && !(error instanceof Closed)) throw error;
+      } finally {
+        await held?.session.close();
+      }
+    }
+  }
+
+  /**
+   * Handles one task at a time until close. The return value is its result, and an exception fails it.
+   * @param {string} queue @param {(task: Task) => unknown} handler
+   */
+  async work(queue, handler) {
+    while (!this.#closed.signal.aborted) {
+      let session;
+      try {
+        session = await this.#open();
+        while (!session.closing && !session.ended) {
+          const task = await session.reserve(queue);
+          if (task) await session.finish(task, await attempt(handler, task, this.#transport.log));
+        }
+      } catch (error) {
+        await this.#recover(error);
+      } finally {
+        await session?.close();
+      }
+    }
+  }
+
+  /**
+   * Yields the keys with a prefix, and then each transaction's changes. A deleted key is null.
+   * @param {string} prefix @returns {AsyncGenerator<Map<string, Buffer | null>>}
+   */
+  async *watch(prefix) {
+    const known = /** @type {Set<string>} */ (new Set());
+    let afterRevision;
+    while (!this.#closed.signal.aborted) {
+      let initial = afterRevision === undefined;
+      /** @type {Map<string, Buffer | null>} */
+      let changes = new Map(initial ? Array.from(known, (key) => [key, null]) : []);
+      try {
+        for await (const line of this.#transport.stream('Watch', { prefix, afterRevision }, this.#closed.signal)) {
+          if (line.entry) {
+            const key = line.entry.key || Buffer.from(line.entry.binaryKey, 'base64').toString('latin1');
+            changes.set(key, line.kind === 'DELETE' ? null : Buffer.from(line.entry.value, 'base64'));
+          }
+          if (line.last || (line.kind === 'SYNCED' && (initial || changes.size === 0))) {
+            afterRevision = String(line.revision);
+            changes.forEach((value, key) => (value ? known.add(key) : known.delete(key)));
+            if (initial || changes.size > 0) yield changes;
+            [initial, changes] = [false, new Map()];
+          }
+        }
+      } catch (error) {
+        if (failedWith(error, ['compacted'])) afterRevision = undefined;
+        else await this.#recover(error);
+      }
+    }
+  }
+
+  /**
+   * Each hold has a session of its own, so closing that undoes a request whose outcome is unknown.
+   * @param {string} method @param {Message} request
+   */
+  async #acquire(method, request) {
+    while (!this.#closed.signal.aborted) {
+      let session, hold;
+      try {
+        session = await this.#open();
+        hold = await session.acquire(method, request);
+        if (hold) return { session, hold };
+      } catch (error) {
+        if (request.waitMs !== undefined) throw error;
+        await this.#recover(error);
+      } finally {
+        if (!hold) await session?.close();
+      }
+    }
+    throw new Closed('the client is closed');
+  }
+
+  async #open() {
+    const { signal } = this.#closed;
+    const { agent, answer } = await this.#transport.repeat('OpenSession', { ttlMs: this.#ttlMs }, { signal });
+    const session = new Session(this.#transport, agent, answer, this.#sessions);
+    if (signal.aborted) session.windDown();
+    return session;
+  }
+
+  /** Swallows the errors that a new session or connection may cure. @param {unknown} error */
+  async #recover(error) {
+    if (!failedWith(error, [...TRANSIENT, ...GONE])) throw error;
+    if (!this.#closed.signal.aborted) this.#transport.log('starting again', error);
+    await pause(100 + 400 * Math.random(), this.#closed.signal);
+  }
+}
+
+/** A session with at most one lease. It renews both. */
+class Session {
+  #transport;
+  #agent;
+  #request;
+  #ttlMs;
+  #intervalMs;
+  #all;
+  #done = new AbortController();
+  #noMoreWaits = new AbortController();
+  /** @type {Lease | undefined} */
+  #lease;
+  closing = false;
+
+  /** @param {Transport} transport @param {string} agent @param {Message} opened @param {Set<Session>} all */
+  constructor(transport, agent, opened, all) {
+    this.#transport = transport;
+    this.#agent = agent;
+    this.#request = { session: opened.session };
+    this.#ttlMs = Number(opened.ttlMs);
+    this.#intervalMs = Math.min(this.#ttlMs / 5, 2000); // renewals also bring the reasons to stop
+    this.#all = all.add(this);
+    void this.#keepAlive();
+  }
+
+  get ended() {
+    return this.#done.signal.aborted;
+  }
+
+  /** @param {string} method @param {Message} fields */
+  async call(method, fields, signal = this.#done.signal) {
+    try {
+      return (await this.#transport.repeat(method, fields, { agent: this.#agent, signal })).answer;
+    } catch (error) {
+      if (failedWith(error, GONE)) this.#lease?._end('lost');
+      throw error;
+    }
+  }
+
+  /** @param {string} method @param {Message} request */
+  async acquire(method, request) {
+    // One request waits for as long as it takes, because a new one would start at the end of the line.
+    const sent = performance.now();
+    const hold = new Lease(this, await this.call(method, { ...this.#request, ...request }, this.#noMoreWaits.signal), sent);
+    return (await this.#adopt(hold)) && !this.closing ? hold : undefined;
+  }
+
+  /** @param {string} queue */
+  async reserve(queue) {
+    // The wait is short and close lets it end, because a task whose answer is dropped loses an attempt.
+    this.#lease = undefined;
+    const sent = performance.now();
+    const answer = await this.call('ReserveTask', { ...this.#request, queue, leaseMs: this.#ttlMs, waitMs: 2000 });
+    if (!answer.task) return undefined;
+    const task = new Task(this, answer.task, sent);
+    if (await this.#adopt(task)) return task;
+    await this.finish(task, { snoozeMs: 0 });
+    return undefined;
+  }
+
+  /** @param {Task} task @param {Message} end */
+  async finish(task, end) {
+    task._end('lost');
+    try {
+      await this.call('FinishTask', { reservation: task.id, ...end });
+    } catch (error) {
+      if (!failedWith(error, ['invalid'])) throw error;
+      await this.call('FinishTask', { reservation: task.id, error: `the agent refused the result: ${error}` });
+    }
+  }
+
+  windDown() {
+    this.closing = true;
+    this.#noMoreWaits.abort();
+    if (!(this.#lease instanceof Task)) this.#lease?._stop('closing');
+  }
+
+  async close() {
+    this.#end();
+    this.#all.delete(this);
+    await this.#send('CloseSession', this.#request).catch(() => {}); // the session then expires
+  }
+
+  #end() {
+    this.#done.abort();
+    this.#noMoreWaits.abort();
+    this.#lease?._end(this.#lease.valid ? 'lost' : 'expired');
+  }
+
+  /** @param {Lease} lease */
+  async #adopt(lease) {
+    this.#lease = lease;
+    if (lease._deadline - performance.now() < 2 * this.#intervalMs) await this.#renew().catch(() => {}); // as after a long wait
+    void abortAtDeadline(lease);
+    return lease.valid;
+  }
+
+  async #keepAlive() {
+    let renewed = performance.now();
+    let sent = renewed;
+    while (await pause(sent + this.#intervalMs - performance.now(), this.#done.signal)) {
+      sent = performance.now();
+      try {
+        await this.#renew();
+        renewed = sent;
+      } catch (error) {
+        if (!this.ended) this.#transport.log('cannot renew the session', error);
+        if (failedWith(error, GONE) || performance.now() - renewed > this.#ttlMs) this.#end();
+      }
+    }
+  }
+
+  async #renew() {
+    const [lease, sent] = [this.#lease, performance.now()]; // the answer covers only what was granted before
+    let answer = await this.#send('RenewSession', this.#request);
+    if (answer.closing) this.windDown();
+    if (!lease || lease._ended) return;
+    if (lease instanceof Task) {
+      try {
+        answer = await this.#send('ExtendTask', { reservation: lease.id });
+      } catch (error) {
+        if (!failedWith(error, ['lost'])) throw error;
+        lease._end('lost');
+      }
+    } else if (answer.holds[0]?.revokeRequested) {
+      lease._stop('revoked');
+    }
+    if (answer.validForMs === 0 && lease.valid) lease._end('revoked');
+    lease._deadline = Math.max(lease._deadline, sent + answer.validForMs);
+  }
+
+  /** @param {string} method @param {Message} fields */
+  #send(method, fields) {
+    return this.#transport.send(this.#agent, method, fields, Math.min(this.#ttlMs / 2, SILENCE_MS));
+  }
+}
+
+/** Sends requests, and knows which agent to try next. It avoids fetch, which ends a wait after 5 minutes. */
+class Transport {
+  #agents;
+  #options;
+
+  /** @param {string[]} agents @param {Options} options @param {Log} log */
+  constructor(agents, { token, tls }, log) {
+    if (agents.length === 0 || !agents.every((url) => /^https?:\/\//.test(url) && URL.canParse(url))) {
+      throw new TypeError('give at least one agent, as http://HOST:PORT or https://HOST:PORT');
+    }
+    const headers = { 'Content-Type': 'application/json', ...(token && { Authorization: `Bearer ${token}` }) };
+    this.#agents = [...agents]; // the first is tried next
+    this.#options = { ...tls, method: 'POST', headers };
+    this.log = log;
+  }
+
+  /**
+   * Sends a request until it succeeds or cannot. A session's requests name its agent.
+   * @param {string} method @param {Message} fields @param {{agent?: string, signal?: AbortSignal}} options
+   */
+  async repeat(method, fields, { agent: only, signal } = {}) {
+    if (WITH_ID.includes(method)) fields = { ...fields, requestId: fields.requestId ?? randomUUID() };
+    // A wait for a hold has no timeout: the renewals show whether the agent lives.
+    const timeout = method === 'Lock' || method === 'Campaign' ? 0 : SILENCE_MS + (fields.waitMs ?? 0);
+    const until = performance.now() + PATIENCE_MS;
+    for (let ms = 50, outcome = 'not-applied'; ; ms = Math.min(2 * ms, 1000)) {
+      const agent = only ?? this.#agents[0];
+      try {
+        return { agent, answer: await this.send(agent, method, fields, timeout, signal) };
+      } catch (error) {
+        if (!(error instanceof CallError)) throw error;
+        if (outcome === 'unknown') error.outcome = outcome; // a later refusal says nothing about an earlier attempt
+        outcome = error.outcome;
+        const final = (error.reason === 'timeout' && fields.waitMs !== undefined) || (error.reason === 'closing' && only);
+        if (!TRANSIENT.includes(error.reason) || final || performance.now() > until) throw error;
+        if (!(await pause(ms * (0.5 + Math.random() / 2), signal))) throw error;
+      }
+    }
+  }
+
+  /**
+   * @param {string} agent @param {string} method @param {Message} fields @param {number} timeout
+   * @param {AbortSignal} [signal] @returns {Promise<Message>}
+   */
+  async send(agent, method, fields, timeout, signal) {
+    const body = JSON.stringify(fields);
+    try {
+      return JSON.parse(await text(await this.#post(agent, method, body, timeout, signal)));
+    } catch (error) {
+      throw this.#failed(agent, method, error);
+    }
+  }
+
+  /**
+   * Yields the lines of one connection, and throws when it breaks or falls silent.
+   * @param {string} method @param {Message} fields @param {AbortSignal} signal @returns {AsyncGenerator<Message>}
+   */
+  async *stream(method, fields, signal) {
+    const agent = this.#agents[0];
+    try {
+      const response = await this.#post(agent, method, JSON.stringify(fields), SILENCE_MS, signal);
+      let rest = '';
+      for await (const chunk of response.setEncoding('utf8')) {
+        const lines = (rest + chunk).split('\n');
+        rest = lines.pop() ?? '';
+        for (const line of lines.map((json) => JSON.parse(json))) {
+          if (line.error) throw new CallError(line.error.message, line.error.reason);
+          yield line;
+        }
+      }
+      throw new Error('the stream has ended');
+    } catch (error) {
+      throw this.#failed(agent, method, error);
+    }
+  }
+
+  /** @param {string} agent @param {string} method @param {string} body @param {number} timeout @param {AbortSignal} [signal] */
+  async #post(agent, method, body, timeout, signal) {
+    const url = `${agent.replace(/\/$/, '')}/clatter.v1.Clatter/${method}`;
+    /** @type {http.IncomingMessage} */
+    const response = await new Promise((resolve, reject) => {
+      const request = (url.startsWith('https') ? https : http).request(url, { ...this.#options, timeout, signal }, resolve);
+      if (timeout > 0) request.on('timeout', () => request.destroy(new Error(`no answer for ${timeout} ms`)));
+      request.on('error', reject).end(body);
+    });
+    if (response.statusCode === 200) return response;
+    const answer = await text(response);
+    const { 'clatter-reason': reason, 'clatter-outcome': outcome = 'unknown' } = response.headers;
+    if (reason) throw new CallError(JSON.parse(answer).message, String(reason), String(outcome));
+    throw new CallError(answer, Number(response.statusCode) >= 500 ? 'unknown' : 'invalid'); // as from a proxy
+  }
+
+  /** @param {string} agent @param {string} method @param {unknown} cause */
+  #failed(agent, method, cause) {
+    const error = cause instanceof CallError ? cause : new CallError(`${method} at ${agent}: ${cause}`, 'unknown');
+    if (failedWith(error, ['unknown', 'no-quorum', 'closing']) && this.#agents[0] === agent) {
+      this.#agents = [...this.#agents.slice(1), agent];
+    }
+    return error;
+  }
+}
+
+/**
+ * Runs the handler, and returns the field of FinishTaskRequest that ends the attempt.
+ * @param {(task: Task) => unknown} handler @param {Task} task @param {Log} log
+ */
+async function attempt(handler, task, log) {
+  try {
+    const result = await handler(task);
+    return result === undefined ? {} : { resultJson: encode(result) };
+  } catch (error) {
+    if (isStop(error) && task.closing) return { snoozeMs: 0 }; // a planned stop uses no attempt
+    log(`task ${task.taskId} has failed`, error);
+    return { error: String(error).slice(0, 1000) };
+  }
+}
+
+/** @param {Lease} lease */
+async function abortAtDeadline(lease) {
+  while (!lease.stopping) await pause(lease._deadline - performance.now(), lease.signal);
+}
+
+/** Resolves to false as soon as the signal is aborted. @param {number} ms @param {AbortSignal} [signal] */
+function pause(ms, signal) {
+  return sleep(Math.min(Math.max(ms, 0), 2 ** 31 - 1), true, { signal }).catch(() => false);
+}
+
+/** @param {unknown} error @param {string[]} reasons */
+function failedWith(error, reasons) {
+  return error instanceof CallError && reasons.includes(error.reason);
+}
+
+/** Node.js wraps the reason of a signal in an AbortError. @param {unknown} error */
+function isStop(error) {
+  return error instanceof Stopped || (error instanceof Error && error.cause instanceof Stopped);
+}
+
+/** @param {unknown} value */
+function encode(value) {
+  return value instanceof RawJSON ? String(value) : JSON.stringify(value ?? null);
+}

@@ -1,0 +1,441 @@
+"""A client of clatter's API for Python 3.10 or newer. Copy this file; docs/api.md is the manual."""
+
+from __future__ import annotations
+
+import json
+import logging
+import random
+import socket
+import ssl
+import threading
+import time
+import uuid
+from base64 import b64decode, b64encode
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from typing import Any
+from urllib.parse import urlsplit
+
+Message = dict[str, Any]  # a request or an answer, with the JSON names of clatter.proto
+log = logging.getLogger("clatter")
+
+_SILENCE = 15.0  # an agent answers within 10 s, and a watch shows a sign of life every 2 s
+_PATIENCE = 30.0  # for repeats; the cluster remembers a request ID for at least a minute
+_TRANSIENT = {"unknown", "no-quorum", "closing", "timeout", "caller-limit"}
+_GONE = {"session-expired", "wrong-node", "lost"}
+_WITH_ID = {"Put", "Delete", "Txn", "AddCounter", "Allow", "SubmitTask", "Lock", "Campaign", "ReserveTask"}
+
+
+class Error(Exception):
+    """A failed call. If outcome is "unknown" instead of "not-applied", it may have taken effect."""
+
+    def __init__(self, message: str, reason: str, outcome: str = "unknown") -> None:
+        super().__init__(f"{reason}: {message}")
+        self.reason, self.outcome = reason, outcome
+
+
+class Stopped(Exception):
+    """The work under a lease must stop. The argument is the lease's reason."""
+
+
+class Closed(Exception):
+    """The client was closed before the lock was granted."""
+
+
+class RawJSON(str):
+    """JSON text that is sent unchanged as a payload or a result."""
+
+
+class Lease:
+    """A lock, a leadership or a task. The client renews it until your code returns."""
+
+    def __init__(self, session: _Session, grant: Message, sent: float) -> None:
+        self.id: str = grant.get("hold") or grant["reservation"]
+        self.token = int(grant["token"])  # the fencing token
+        self.reason = ""  # why to stop: "expired", "lost", "revoked" or "closing"
+        self._session = session
+        self._deadline: float = sent + grant["validForMs"] / 1000
+        self._ended = False
+        self._stopping = threading.Event()
+
+    @property
+    def valid(self) -> bool:
+        """Whether nobody else can have it at this moment. Once it is false, it stays false."""
+        if time.monotonic() >= self._deadline:
+            self._end("expired")
+        return not self._ended
+
+    @property
+    def stopping(self) -> bool:
+        """Whether there is a reason to stop. A hold that is asked back is still valid."""
+        return not self.valid or self._stopping.is_set()
+
+    @property
+    def closing(self) -> bool:
+        """Whether the agent or the client is shutting down. That stops a hold, but a task may finish."""
+        return self._session.closing
+
+    def sleep(self, seconds: float) -> None:
+        """Wait, but raise Stopped as soon as there is a reason to stop."""
+        until = time.monotonic() + seconds
+        while not self.stopping:
+            if time.monotonic() >= until:
+                return
+            self._stopping.wait(min(until, self._deadline) - time.monotonic())
+        raise Stopped(self.reason)
+
+    def call(self, method: str, **fields: Any) -> Message:
+        """Call the agent that granted the lease. No other agent accepts its ID as a guard."""
+        return self._session.call(method, fields)
+
+    def put(self, key: str, value: bytes) -> None:
+        """Write a key, unless the cluster has ended this lock or leadership."""
+        self.call("Put", key=key, value=b64encode(value).decode(), guard=self.id)
+
+    def _stop(self, reason: str) -> None:
+        self.reason = self.reason or reason
+        self._stopping.set()
+
+    def _end(self, reason: str) -> None:
+        self._ended = True
+        self._stop(reason)
+
+
+class Task(Lease):
+    """One attempt of a task. payload_json is the exact text, and payload is its parsed form."""
+
+    def __init__(self, session: _Session, grant: Message, sent: float) -> None:
+        super().__init__(session, grant, sent)
+        self.task_id: str = grant["id"]
+        self.attempt: int = grant["attempt"]
+        self.payload_json: str = grant["payloadJson"]
+
+    @property
+    def payload(self) -> Any:
+        return json.loads(self.payload_json)
+
+
+class Client:
+    """Calls the first of the agents' URLs, and the next one when that fails. Threads may share it."""
+
+    def __init__(self, *agents: str, token: str = "", tls: ssl.SSLContext | None = None, ttl: float = 0) -> None:
+        self._transport = _Transport(agents, token, tls)
+        self._ttl = ttl  # of sessions, in seconds; 0 is the agent's default
+        self._closed = False
+        self._sessions: set[_Session] = set()
+
+    def close(self) -> None:
+        """End waits and watches, and tell holders to stop. Running tasks may finish."""
+        self._closed = True
+        for session in self._sessions.copy():
+            session.wind_down()
+
+    def call(self, method: str, **fields: Any) -> Message:
+        """Make a call that needs no session. It is repeated for up to 30 s, and takes effect once."""
+        return self._transport.repeat(method, fields)[1]
+
+    def submit(self, queue: str, payload: object, **options: Any) -> str:
+        """Add a task and return its ID. The options are fields of SubmitTaskRequest."""
+        return str(self.call("SubmitTask", queue=queue, payloadJson=_encode(payload), **options)["id"])
+
+    @contextmanager
+    def lock(self, name: str, **options: Any) -> Iterator[Lease]:
+        """Hold a lock during a with block, which raises Stopped if the lock did not last to its end."""
+        with self._hold("Lock", {"name": name, **options}) as hold:
+            yield hold
+            if not hold.valid:
+                raise Stopped(hold.reason)
+
+    def lead(self, name: str, run: Callable[[Lease], object], value: bytes = b"") -> None:
+        """Call run for each leadership, until close or until it ends without a reason to stop."""
+        while not self._closed:
+            with suppress(Closed), self._hold("Campaign", {"name": name, "value": b64encode(value).decode()}) as hold:
+                try:
+                    run(hold)
+                except (Stopped, Error):
+                    if not hold.stopping:
+                        raise
+                if not hold.stopping:
+                    return
+
+    def work(self, queue: str, handler: Callable[[Task], object]) -> None:
+        """Handle one task at a time until close. The return value is its result, and an exception fails it."""
+        while not self._closed:
+            with _retrying(), closing(_Session(self)) as session:
+                while not (session.closing or session.ended):
+                    if task := session.reserve(queue):
+                        session.finish(task, _attempt(handler, task))
+
+    def watch(self, prefix: str) -> Iterator[dict[str, bytes | None]]:
+        """Yield the keys with a prefix, and then each transaction's changes. A deleted key is None."""
+        request: Message = {"prefix": prefix}
+        known: set[str] = set()
+        while not self._closed:
+            initial = "afterRevision" not in request
+            changes: dict[str, bytes | None] = dict.fromkeys(known) if initial else {}
+            for line in self._watch_once(request):
+                if entry := line.get("entry"):
+                    key = entry["key"] or b64decode(entry["binaryKey"]).decode(errors="surrogateescape")
+                    changes[key] = None if line["kind"] == "DELETE" else b64decode(entry["value"])
+                if line["last"] or (line["kind"] == "SYNCED" and (initial or not changes)):
+                    request["afterRevision"] = line["revision"]
+                    known.difference_update(changes)
+                    known.update(key for key, value in changes.items() if value is not None)
+                    if initial or changes:
+                        yield changes
+                    initial, changes = False, {}
+
+    def _watch_once(self, request: Message) -> Iterator[Message]:
+        """Yield the lines of one connection, until it breaks or falls silent."""
+        try:
+            with _retrying(), self._transport.post(self._transport.agent, "Watch", request, _SILENCE) as response:
+                while not self._closed:
+                    line = json.loads(response.readline())
+                    if failure := line.get("error"):
+                        raise Error(failure["message"], failure["reason"])
+                    yield line
+        except Error as error:
+            if error.reason != "compacted":
+                raise
+            request.pop("afterRevision", None)
+
+    @contextmanager
+    def _hold(self, method: str, request: Message) -> Iterator[Lease]:
+        # Each hold has a session of its own, so closing that undoes a request whose outcome is unknown.
+        while not self._closed:
+            with ExitStack() as stack:
+                hold = None
+                with nullcontext() if "waitMs" in request else _retrying():
+                    session = stack.enter_context(closing(_Session(self)))
+                    hold = session.acquire(method, request)
+                if hold:
+                    yield hold
+                    return
+        raise Closed
+
+
+class _Session:
+    """A session with at most one lease, and the thread that renews both."""
+
+    def __init__(self, client: Client) -> None:
+        self._client, self._transport = client, client._transport
+        request = {"ttlMs": round(client._ttl * 1000)}
+        self.agent, answer = self._transport.repeat("OpenSession", request, give_up=lambda _: client._closed)
+        self._request = {"session": answer["session"]}
+        self._ttl_ms: int = answer["ttlMs"]
+        self._interval = min(self._ttl_ms / 5000, 2)  # renewals also bring the reasons to stop
+        self._lease: Lease | None = None
+        self._done = threading.Event()
+        self.closing = self.ended = False
+        self.waiting: socket.socket | None = None  # of a Lock or Campaign
+        client._sessions.add(self)
+        if client._closed:
+            self.wind_down()
+        threading.Thread(target=self._keep_alive, name="clatter renewals", daemon=True).start()
+
+    def call(self, method: str, fields: Message) -> Message:
+        try:
+            return self._transport.repeat(method, fields, self, lambda e: self.ended or e.reason == "closing")[1]
+        except Error as error:
+            if error.reason in _GONE and self._lease:
+                self._lease._end("lost")
+            raise
+
+    def acquire(self, method: str, request: Message) -> Lease | None:
+        # One request waits for as long as it takes, because a new one would start at the end of the line.
+        sent = time.monotonic()
+        hold = Lease(self, self.call(method, self._request | request), sent)
+        return hold if self._adopt(hold) and not self.closing else None
+
+    def reserve(self, queue: str) -> Task | None:
+        # The wait is short and never interrupted, because a task whose answer is dropped loses an attempt.
+        self._lease, sent = None, time.monotonic()
+        answer = self.call("ReserveTask", self._request | {"queue": queue, "leaseMs": self._ttl_ms, "waitMs": 2000})
+        task = Task(self, answer["task"], sent) if "task" in answer else None
+        if task and not self._adopt(task):
+            self.finish(task, {"snoozeMs": 0})
+            return None
+        return task
+
+    def finish(self, task: Task, end: Message) -> None:
+        task._end("lost")
+        try:
+            self.call("FinishTask", {"reservation": task.id, **end})
+        except Error as error:
+            if error.reason != "invalid":
+                raise
+            self.call("FinishTask", {"reservation": task.id, "error": f"the agent refused the result: {error}"})
+
+    def wind_down(self) -> None:
+        self.closing = True
+        if (lease := self._lease) and not isinstance(lease, Task):
+            lease._stop("closing")
+        self.interrupt()
+
+    def interrupt(self) -> None:
+        if (self.closing or self.ended) and (waiting := self.waiting):
+            with suppress(OSError):
+                waiting.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self._end()
+        self._client._sessions.discard(self)
+        with suppress(Error):  # the session then expires
+            self._send("CloseSession", self._request)
+
+    def _end(self) -> None:
+        self.ended = True
+        self._done.set()
+        if lease := self._lease:
+            lease._end("lost" if lease.valid else "expired")
+        self.interrupt()
+
+    def _adopt(self, lease: Lease) -> bool:
+        self._lease = lease
+        if lease._deadline - time.monotonic() < 2 * self._interval:  # as after a long wait
+            with suppress(Error):
+                self._renew()
+        return lease.valid
+
+    def _keep_alive(self) -> None:
+        renewed = sent = time.monotonic()
+        while not self._done.wait(sent + self._interval - time.monotonic()):
+            sent = time.monotonic()
+            try:
+                self._renew()
+                renewed = sent
+            except Error as error:
+                log.warning("cannot renew the session: %s", error)
+                if error.reason in _GONE or time.monotonic() - renewed > self._ttl_ms / 1000:
+                    self._end()
+
+    def _renew(self) -> None:
+        lease, sent = self._lease, time.monotonic()  # the answer covers only what was granted before
+        answer = self._send("RenewSession", self._request)
+        if answer["closing"]:
+            self.wind_down()
+        if not lease or lease._ended:
+            return
+        if isinstance(lease, Task):
+            try:
+                answer = self._send("ExtendTask", {"reservation": lease.id})
+            except Error as error:
+                if error.reason != "lost":
+                    raise
+                lease._end("lost")
+        elif any(hold["revokeRequested"] for hold in answer["holds"]):
+            lease._stop("revoked")
+        if answer["validForMs"] == 0 and lease.valid:
+            lease._end("revoked")
+        lease._deadline = max(lease._deadline, sent + answer["validForMs"] / 1000)
+
+    def _send(self, method: str, fields: Message) -> Message:
+        with self._transport.post(self.agent, method, fields, min(self._ttl_ms / 2000, _SILENCE)) as response:
+            return dict(json.load(response))
+
+
+class _Transport:
+    """Sends each request on a connection of its own, and knows which agent to try next."""
+
+    def __init__(self, agents: tuple[str, ...], token: str, tls: ssl.SSLContext | None) -> None:
+        if not agents or any(urlsplit(url).scheme not in ("http", "https") for url in agents):
+            raise ValueError("give at least one agent, as http://HOST:PORT or https://HOST:PORT")
+        self.agent, self._agents, self._tls = agents[0], list(dict.fromkeys(agents)), tls
+        self._headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
+
+    def repeat(
+        self,
+        method: str,
+        fields: Message,
+        session: _Session | None = None,
+        give_up: Callable[[Error], bool] = lambda _: False,
+    ) -> tuple[str, Message]:
+        """Send a request until it succeeds or cannot, and return the agent that answered and its answer."""
+        if method in _WITH_ID:
+            fields = {"requestId": str(uuid.uuid4()), **fields}
+        waiter = session if method in ("Lock", "Campaign") else None
+        until, pause, outcome = time.monotonic() + _PATIENCE, 0.05, "not-applied"
+        while True:
+            agent = session.agent if session else self.agent
+            try:
+                with self.post(agent, method, fields, _SILENCE + fields.get("waitMs", 0) / 1000, waiter) as response:
+                    return agent, json.load(response)
+            except Error as error:
+                if outcome == "unknown":  # a later refusal says nothing about an earlier attempt
+                    error.outcome = outcome
+                outcome = error.outcome
+                waited = (error.reason == "timeout" and "waitMs" in fields) or (waiter and waiter.closing)
+                if error.reason not in _TRANSIENT or waited or give_up(error) or time.monotonic() > until:
+                    raise
+            time.sleep(random.uniform(pause / 2, pause))
+            pause = min(2 * pause, 1)
+
+    @contextmanager
+    def post(
+        self, agent: str, method: str, fields: Message, timeout: float, waiter: _Session | None = None
+    ) -> Iterator[HTTPResponse]:
+        """Send a request once. A waiter has no timeout: its renewals show whether the agent lives."""
+        url, body = urlsplit(agent), json.dumps(fields)
+        connection = HTTPConnection(url.netloc, timeout=timeout)
+        if url.scheme == "https":
+            connection = HTTPSConnection(url.netloc, timeout=timeout, context=self._tls)
+        try:
+            connection.request("POST", f"{url.path.rstrip('/')}/clatter.v1.Clatter/{method}", body, self._headers)
+            if waiter:
+                connection.sock.settimeout(None)
+                waiter.waiting = connection.sock
+                waiter.interrupt()
+            with connection.getresponse() as response:
+                if response.status != 200:
+                    raise _refusal(response)
+                yield response
+        except (OSError, HTTPException, json.JSONDecodeError) as error:
+            self._avoid(agent)
+            raise Error(f"{method} at {agent}: {error!r}", "unknown") from error
+        except Error as error:
+            if error.reason in ("unknown", "no-quorum", "closing"):
+                self._avoid(agent)
+            raise
+        finally:
+            connection.close()
+
+    def _avoid(self, agent: str) -> None:
+        if self.agent == agent:
+            self.agent = self._agents[(self._agents.index(agent) + 1) % len(self._agents)]
+
+
+def _refusal(response: HTTPResponse) -> Error:
+    message = response.read().decode(errors="replace")
+    with suppress(ValueError, LookupError, TypeError):  # a proxy's answer is not JSON
+        message = json.loads(message)["message"]
+    reason = response.getheader("Clatter-Reason", "unknown" if response.status >= 500 else "invalid")
+    return Error(message, reason, response.getheader("Clatter-Outcome", "unknown"))
+
+
+@contextmanager
+def _retrying() -> Iterator[None]:
+    """Swallow the errors that a new session or connection may cure."""
+    try:
+        yield
+    except Error as error:
+        if error.reason not in _TRANSIENT | _GONE:
+            raise
+        log.warning("starting again after: %s", error)
+        time.sleep(random.uniform(0.1, 0.5))
+
+
+def _attempt(handler: Callable[[Task], object], task: Task) -> Message:
+    """Run the handler, and return the field of FinishTaskRequest that ends the attempt."""
+    try:
+        result = handler(task)
+        return {} if result is None else {"resultJson": _encode(result)}
+    except Exception as error:
+        if isinstance(error, Stopped) and task.closing:  # a planned stop uses no attempt
+            return {"snoozeMs": 0}
+        log.exception("task %s has failed", task.task_id)
+        return {"error": repr(error)[:1000]}
+
+
+def _encode(value: object) -> str:
+    return value if isinstance(value, RawJSON) else json.dumps(value, allow_nan=False)

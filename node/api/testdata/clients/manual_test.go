@@ -1,0 +1,47 @@
+package clients
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const manualAddr = "localhost:7950"
+
+// snippets returns the manual's code blocks in one language, with the agent's address in place of the manual's.
+func snippets(t *testing.T, language string, a agent) (blocks []string) {
+	page := readFile(t, "../../../../docs/api.md")
+	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
+		require.NotContains(t, strings.ReplaceAll(match[1], manualAddr, ""), "localhost")
+		blocks = append(blocks, strings.ReplaceAll(match[1], manualAddr, a.API))
+	}
+	return blocks
+}
+
+func TestTheManualsUsesOfTheClientsWorkInFiveLinesEach(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		a := startAgent(t)
+		blocks := snippets(t, map[string]string{"py": "python", "js": "js"}[l.name], a)
+		setup, uses := blocks[0], blocks[1:]
+		require.Contains(t, setup, a.API)
+		prints := []string{`^wrote the report under token \d+$`, `^report/state done$`, `^submitted \S+$`, `^mail to ops@example.com$`}
+		require.Len(t, uses, len(prints))
+		for i, use := range uses {
+			require.LessOrEqual(t, strings.Count(use, "\n"), 5, use)
+			require.Regexp(t, prints[i], launch(t, l.program(t, setup+use, nil))())
+		}
+	})
+}
+
+func TestTheManualsCommandsWork(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t)
+	blocks := snippets(t, "sh", a)
+	require.Len(t, blocks, 2, "the first starts the agent")
+	require.Equal(t, 2, strings.Count(blocks[1], a.API))
+	require.Regexp(t, `(?s)"id":.*"value": "1"`, run(t, "sh", "-ec", blocks[1]))
+	require.Contains(t, run(t, "curl", "-s", "-d", "{}", a.url("Get")), "Content-Type: application/json")
+	require.Contains(t, run(t, "grpcurl", "-v", "-plaintext", "-d", `{"key":"k"}`, a.API, "clatter.v1.Clatter/Get"), "clatter-outcome: not-applied")
+}
