@@ -1,4 +1,4 @@
-// A client of clatter's API for Node.js 20.3 or newer. Copy this file; docs/api.md is the manual.
+// A client of clatter's API for Node.js 20 or newer. Copy this file; docs/api.md is the manual.
 import { randomUUID } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
@@ -25,11 +25,8 @@ export class CallError extends Error {
   }
 }
 
-/** The work under a lease must stop. The message is the lease's reason. */
+/** The work must stop. The message is the reason of a lease, or "closing" if close has ended a wait. */
 export class Stopped extends Error {}
-
-/** The client was closed before the lock was granted. */
-export class Closed extends Error {}
 
 /** JSON text that is sent unchanged as a payload or a result. */
 export class RawJSON extends String {}
@@ -128,9 +125,9 @@ export class Client {
   #sessions = new Set();
 
   /** @param {string[]} agents @param {Options} options */
-  constructor(agents, { token, tls, ttlMs = 0, log = (what, error) => console.warn(`clatter: ${what}: ${error}`) } = {}) {
-    this.#transport = new Transport(agents, { token, tls }, log);
-    this.#ttlMs = ttlMs; // of sessions; 0 is the agent's default
+  constructor(agents, options = {}) {
+    this.#transport = new Transport(agents, options);
+    this.#ttlMs = options.ttlMs ?? 0; // of sessions; 0 is the agent's default
   }
 
   /** Ends waits and watches, and tells holders to stop. Running tasks may finish. */
@@ -183,8 +180,8 @@ export class Client {
         await run(held.hold);
         if (!held.hold.stopping) return;
       } catch (error) {
-        const told = held?.hold.stopping && (isStop(error) || error instanceof CallError);
-        if (!told && !(error instanceof Closed)) throw error;
+        const told = held ? held.hold.stopping : this.#closed.signal.aborted;
+        if (!told || !(isStop(error) || error instanceof CallError)) throw error;
       } finally {
         await held?.session.close();
       }
@@ -261,7 +258,7 @@ export class Client {
         if (!hold) await session?.close();
       }
     }
-    throw new Closed('the client is closed');
+    throw new Stopped('closing');
   }
 
   async #open() {
@@ -275,7 +272,7 @@ export class Client {
   /** Swallows the errors that a new session or connection may cure. @param {unknown} error */
   async #recover(error) {
     if (!failedWith(error, [...TRANSIENT, ...GONE])) throw error;
-    if (!this.#closed.signal.aborted) this.#transport.log('starting again', error);
+    if (!this.#closed.signal.aborted) this.#transport.log('starting again', String(error));
     await pause(100 + 400 * Math.random(), this.#closed.signal);
   }
 }
@@ -323,7 +320,8 @@ class Session {
   async acquire(method, request) {
     // One request waits for as long as it takes, because a new one would start at the end of the line.
     const sent = performance.now();
-    const hold = new Lease(this, await this.call(method, { ...this.#request, ...request }, this.#noMoreWaits.signal), sent);
+    const grant = await this.call(method, { ...this.#request, ...request }, this.#noMoreWaits.signal);
+    const hold = new Lease(this, grant, sent);
     return (await this.#adopt(hold)) && !this.closing ? hold : undefined;
   }
 
@@ -372,7 +370,8 @@ class Session {
   /** @param {Lease} lease */
   async #adopt(lease) {
     this.#lease = lease;
-    if (lease._deadline - performance.now() < 2 * this.#intervalMs) await this.#renew().catch(() => {}); // as after a long wait
+    const stale = lease._deadline - performance.now() < 2 * this.#intervalMs; // as after a long wait
+    if (stale) await this.#renew().catch(() => {});
     void abortAtDeadline(lease);
     return lease.valid;
   }
@@ -386,7 +385,7 @@ class Session {
         await this.#renew();
         renewed = sent;
       } catch (error) {
-        if (!this.ended) this.#transport.log('cannot renew the session', error);
+        if (!this.ended) this.#transport.log('cannot renew the session', String(error));
         if (failedWith(error, GONE) || performance.now() - renewed > this.#ttlMs) this.#end();
       }
     }
@@ -422,8 +421,8 @@ class Transport {
   #agents;
   #options;
 
-  /** @param {string[]} agents @param {Options} options @param {Log} log */
-  constructor(agents, { token, tls }, log) {
+  /** @param {string[]} agents @param {Options} options */
+  constructor(agents, { token, tls, log = (what, error) => console.warn(`clatter: ${what}:`, error) }) {
     if (agents.length === 0 || !agents.every((url) => /^https?:\/\//.test(url) && URL.canParse(url))) {
       throw new TypeError('give at least one agent, as http://HOST:PORT or https://HOST:PORT');
     }
@@ -450,7 +449,7 @@ class Transport {
         if (!(error instanceof CallError)) throw error;
         if (outcome === 'unknown') error.outcome = outcome; // a later refusal says nothing about an earlier attempt
         outcome = error.outcome;
-        const final = (error.reason === 'timeout' && fields.waitMs !== undefined) || (error.reason === 'closing' && only);
+        const final = (error.reason === 'timeout' && 'waitMs' in fields) || (error.reason === 'closing' && only);
         if (!TRANSIENT.includes(error.reason) || final || performance.now() > until) throw error;
         if (!(await pause(ms * (0.5 + Math.random() / 2), signal))) throw error;
       }
@@ -493,12 +492,16 @@ class Transport {
     }
   }
 
-  /** @param {string} agent @param {string} method @param {string} body @param {number} timeout @param {AbortSignal} [signal] */
+  /**
+   * @param {string} agent @param {string} method @param {string} body @param {number} timeout
+   * @param {AbortSignal} [signal]
+   */
   async #post(agent, method, body, timeout, signal) {
     const url = `${agent.replace(/\/$/, '')}/clatter.v1.Clatter/${method}`;
     /** @type {http.IncomingMessage} */
     const response = await new Promise((resolve, reject) => {
-      const request = (url.startsWith('https') ? https : http).request(url, { ...this.#options, timeout, signal }, resolve);
+      const protocol = url.startsWith('https') ? https : http;
+      const request = protocol.request(url, { ...this.#options, timeout, signal }, resolve);
       if (timeout > 0) request.on('timeout', () => request.destroy(new Error(`no answer for ${timeout} ms`)));
       request.on('error', reject).end(body);
     });

@@ -36,11 +36,7 @@ class Error(Exception):
 
 
 class Stopped(Exception):
-    """The work under a lease must stop. The argument is the lease's reason."""
-
-
-class Closed(Exception):
-    """The client was closed before the lock was granted."""
+    """The work must stop. The argument is the reason of a lease, or "closing" if close has ended a wait."""
 
 
 class RawJSON(str):
@@ -149,15 +145,18 @@ class Client:
 
     def lead(self, name: str, run: Callable[[Lease], object], value: bytes = b"") -> None:
         """Call run for each leadership, until close or until it ends without a reason to stop."""
+        request = {"name": name, "value": b64encode(value).decode()}
         while not self._closed:
-            with suppress(Closed), self._hold("Campaign", {"name": name, "value": b64encode(value).decode()}) as hold:
+            hold = None
+            with ExitStack() as stack:
                 try:
+                    hold = stack.enter_context(self._hold("Campaign", request))
                     run(hold)
-                except (Stopped, Error):
                     if not hold.stopping:
+                        return
+                except (Stopped, Error):
+                    if not (hold.stopping if hold else self._closed):
                         raise
-                if not hold.stopping:
-                    return
 
     def work(self, queue: str, handler: Callable[[Task], object]) -> None:
         """Handle one task at a time until close. The return value is its result, and an exception fails it."""
@@ -212,7 +211,7 @@ class Client:
                 if hold:
                     yield hold
                     return
-        raise Closed
+        raise Stopped("closing")
 
 
 class _Session:

@@ -22,7 +22,7 @@ func TestAHolderIsToldWhyItMustStop(t *testing.T) {
 		require.Equal(t, "fails locked not-applied", other())
 		require.NoError(t, n.Mutex("report").Revoke(ctx, time.Hour, "a test"))
 		require.Equal(t, "stops revoked valid", holder())
-		require.Equal(t, "stopped", holder())
+		require.Equal(t, "released", holder())
 		_, err := n.Mutex("report").Lock(ctx)
 		require.NoError(t, err, "the client gives the lock back")
 

@@ -24,7 +24,7 @@ async function handle(task) {
 }
 
 try {
-  if (feature === 'lock') await client.lock(name, awaitStop);
+  if (feature === 'lock') console.log(await client.lock(name, (hold) => awaitStop(hold).catch(() => 'released')));
   if (feature === 'try') await client.lock(name, () => console.log('has'), { waitMs: 0 });
   if (feature === 'lead') await client.lead(name, awaitStop);
   if (feature === 'work') await client.work(name, handle);

@@ -4,6 +4,7 @@ import json
 import os
 import ssl
 import sys
+from contextlib import suppress
 
 import clatter
 
@@ -34,8 +35,9 @@ def handle(task: clatter.Task) -> object:
 try:
     match case:
         case "lock":
-            with client.lock(name) as hold:
+            with client.lock(name) as hold, suppress(clatter.Stopped):
                 await_stop(hold)
+            print("released")
         case "try":
             with client.lock(name, waitMs=0):
                 print("has")

@@ -89,7 +89,7 @@ func TestTheDeadlineCountsFromBeforeTheRequestAndIsRenewedAfterALongWait(t *test
 		}))
 		require.Equal(t, "has 18446744073709551615", next())
 		require.Equal(t, "stops expired invalid", next())
-		require.Equal(t, "stopped", next())
+		require.Equal(t, "stopped", next(), "lock reports that the lock did not last")
 	})
 }
 

@@ -36,7 +36,7 @@ async function lock() {
     try {
       await client.lock('lock', (hold) => use(hold, 'lock', 'lock'));
     } catch (error) {
-      if (!(error instanceof clatter.Stopped || error instanceof clatter.Closed)) throw error;
+      if (!(error instanceof clatter.Stopped)) throw error;
     }
   }
 }

@@ -34,10 +34,9 @@ def use(lease: clatter.Lease, kind: str, name: str) -> None:
 
 
 def lock() -> None:
-    with suppress(clatter.Closed):
-        while True:
-            with suppress(clatter.Stopped), client.lock("lock") as hold:
-                use(hold, "lock", "lock")
+    while not done.is_set():
+        with suppress(clatter.Stopped), client.lock("lock") as hold:
+            use(hold, "lock", "lock")
 
 
 def lead() -> None:
