@@ -22,7 +22,7 @@ func (h *Handler) drain(ctx context.Context, plan attach.Plan) {
 		}
 		for _, s := range open {
 			s.worker.stop(plan.Interrupt)
-			s.endIfIdle()
+			s.windDown()
 		}
 		<-poll.C
 	}
@@ -71,16 +71,21 @@ func (h *Handler) leaseEnd(now time.Time, ttl time.Duration) time.Time {
 	return earlier(now.Add(ttl), lastCall)
 }
 
-// endIfIdle ends the session unless its caller may rely on a hold, a task or a key.
-func (s *callerSession) endIfIdle() {
+// windDown ends the session unless its caller may rely on a hold, a task or a key. Like a handler, a
+// caller can take locks for as long as it has a task.
+func (s *callerSession) windDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	needed, working := s.ephemeral, false
 	for _, e := range s.grants.live {
-		if _, isService := e.grant.(registration); !isService {
-			return
-		}
+		_, isService := e.grant.(registration)
+		_, isTask := e.grant.(*reservation)
+		needed, working = needed || !isService, working || isTask
 	}
-	if !s.ephemeral {
+	if !working {
+		s.stopLocking()
+	}
+	if !needed {
 		s.end(errNodeLeft)
 	}
 }

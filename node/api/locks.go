@@ -59,7 +59,7 @@ func (h *Handler) lock(ctx context.Context, c *caller, req *pb.LockRequest) (res
 		}
 	}
 	req.WaitMs = nil // a repeat may wait for another time
-	err = h.wait(ctx, c, writing(permit.Lock, req.Name), limit, func(ctx context.Context) error {
+	err = h.waitWhile(ctx, s.locking, c, writing(permit.Lock, req.Name), limit, func(ctx context.Context) error {
 		res, err = acquireHold(ctx, c, s, req, func() (*hold, error) {
 			m := lock.NewRW(h.keeper, req.Name)
 			take := m.Lock

@@ -119,7 +119,7 @@ func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id s
 		return
 	}
 	finished, settle := r.giveUp(cause)
-	if err := settle(ctx); s.cluster.Valid() { // otherwise the caller may still rely on it; see endIfIdle
+	if err := settle(ctx); s.cluster.Valid() { // otherwise the caller may still rely on it; see windDown
 		s.retire(id, finished, err)
 	}
 }

@@ -47,6 +47,9 @@ type callerSession struct {
 	closed chan struct{} // closed when the cluster was told, or err is set
 	err    error
 
+	locking     context.Context // ends when the node is leaving and the session has no task
+	stopLocking context.CancelFunc
+
 	mu        sync.Mutex
 	heard     time.Time
 	expires   time.Time // never moves back, because the caller may rely on an earlier answer
@@ -105,6 +108,7 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 	s := &callerSession{h: h, id: h.name + "/" + rand.Text(), owner: c, cluster: cluster, closed: make(chan struct{}), heard: time.Now()}
 	s.expires = h.leaseEnd(s.heard, ttl)
 	s.ctx, s.end = context.WithCancelCause(context.Background())
+	s.locking, s.stopLocking = context.WithCancel(context.Background())
 	stopped := cluster.Running() // or an operator's close, or a restore, would free the holds at once
 	h.sessions.add(s)
 	h.keeper.Go(func(ctx context.Context) {
