@@ -30,7 +30,7 @@ jobs:
             /go
             ~/.cache/go-build
           key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}
-      - uses: mamba-org/setup-micromamba@v2 # installs the S3 server
+      - uses: mamba-org/setup-micromamba@v2 # installs the S3 server, and Python, Node.js and the linters for the API clients
         with:
           init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user

@@ -38,6 +38,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # installs Kubernetes and Compose
+        with:
+          init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
       - shell: bash
         run: ${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/log"
