@@ -142,10 +142,13 @@ func TestTheRecordExposesAFaultyClient(t *testing.T) {
 		c.set("drain")
 
 		c.set("keep-" + l.name)
-		c.awaitKeeping(l.name, []string{"lock"})
-		c.stop("agent0", syscall.SIGKILL)
-		c.restart("agent0")
-		c.loops(c.lock)
-		c.await("holds overlap", func(h history) bool { return h.overlap() != nil })
+		for c.read().overlap() == nil { // on a slow machine, the client may be told of a loss before the kill
+			left := event{l.name, "leaves", "lock", c.awaitKeeping(l.name, []string{"lock"})["lock"]}
+			c.stop("agent0", syscall.SIGKILL)
+			c.restart("agent0")
+			stop := c.loops(c.lock)
+			c.await("holds overlap", func(h history) bool { return h.overlap() != nil || slices.Contains(h, left) })
+			stop()
+		}
 	})
 }

@@ -66,18 +66,22 @@ func TestTheDeadlineCountsFromBeforeTheRequestAndIsRenewedAfterALongWait(t *test
 		var sessions atomic.Int32
 		var renewedOnce sync.Map
 		_, next := l.probe(t, "lock", "report", longTTL, scriptedAgents(t, func(x exchange) {
-			if x.Session == "1" { // all that it promises has passed on arrival
-				pause(x.r.Context(), 500*time.Millisecond)
-			}
+			// In the first two sessions, the grant or the renewal promises only the time that it has taken.
 			switch {
 			case x.method == "OpenSession":
 				x.answer(opened, sessions.Add(1))
 			case x.method == "CloseSession":
 				x.answer("{}")
 			case x.method == "Lock" && x.Session == "1":
-				x.answer(granted, "1", 500)
+				pause(x.r.Context(), time.Second)
+				x.answer(granted, "1", 1000)
 			case x.Session == "1":
-				x.answer(renewed, 500)
+				x.disconnect()
+			case x.method == "Lock" && x.Session == "2":
+				x.answer(granted, "2", 0)
+			case x.Session == "2":
+				pause(x.r.Context(), time.Second)
+				x.answer(renewed, 1000)
 			case x.method == "Lock":
 				x.answer(granted, "18446744073709551615", 0)
 			default:
