@@ -37,7 +37,8 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //
 //  1. No new task starts. Running handlers get their Workers.Drain, but are told to stop half way
 //     to the deadline of ctx at the latest, or 10 s before it if that is later. An interrupted
-//     task goes back to its queue with its checkpoint, and the attempt does not count.
+//     task goes back to its queue with its checkpoint, and the attempt does not count. Callers of
+//     package api are told at once, and their tasks are interrupted like those of handlers.
 //  2. When all handlers have returned or were told to stop, leaders are told to stop. Functions under
 //     Do, also in other sites, may go on until half way to the deadline, or for 10 s if ctx has none,
 //     and then have the remaining time to stop. All are waited for. Then locks, leaderships and
