@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/internal/access"
 )
@@ -119,11 +120,39 @@ func (in *inbound) admit() error {
 	if err := in.charge(len(message) + elements*elementBytes); err != nil {
 		return err
 	}
+	if len(message) > freeBytes && (len(envelope) == 0 || envelope[0] == 0) {
+		if err := in.decode(message, isJSON); err != nil {
+			return err
+		}
+		message = nil
+	}
 	if len(envelope) == envelopeBytes {
 		binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
 	}
-	in.r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(envelope), bytes.NewReader(message))) // which drops what was read
+	in.r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(envelope), bytes.NewReader(message)))
 	return nil
+}
+
+// decode spares a large message the copies that Connect would make; see requestOf.
+func (in *inbound) decode(message []byte, isJSON bool) (err error) {
+	if in.c.decoded = in.rt.request.New().Interface(); isJSON {
+		err = jsonCodec("json").Unmarshal(message, in.c.decoded)
+	} else {
+		err = proto.Unmarshal(message, in.c.decoded)
+	}
+	if err != nil {
+		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("unmarshal message: %w", err))
+	}
+	return nil
+}
+
+// requestOf returns the request that inbound has decoded, or else that of Connect.
+func requestOf[Req any](c *caller, fromConnect *Req) *Req {
+	if req, ok := any(c.decoded).(*Req); ok {
+		c.decoded = nil // a session keeps its caller
+		return req
+	}
+	return fromConnect
 }
 
 // inlineFields are the fields of type google.protobuf.Value, by method.

@@ -100,17 +100,29 @@ func sendWithin[Res any](ctx context.Context, h *Handler, c *caller, res *Res, s
 	return nil
 }
 
+// The weights of reads are their largest sizes in MiB.
+const (
+	keyRead  = 1
+	pageRead = 2
+)
+
 // readWithin charges s for the result of a read whose size nobody knows beforehand. If s cannot grow
 // at once, the result is dropped, and read again when it can.
-func readWithin[Res any](ctx context.Context, h *Handler, c *caller, s *share, read func() (res Res, size int, err error)) (none Res, _ error) {
-	turn := h.quotas.budgets.reads.shareOf(c)
+func readWithin[Res any](ctx context.Context, h *Handler, c *caller, s *share, weight int, read func() (res Res, size int, err error)) (none Res, _ error) {
+	turn, alone := h.quotas.budgets.reads.shareOf(c), h.quotas.budgets.lastRead.shareOf(c)
 	for {
-		if err := turn.await(ctx, 1); err != nil {
+		err := turn.await(ctx, weight)
+		if err == nil && s.contended() {
+			turn.release()
+			err = alone.await(ctx, 1)
+		}
+		if err != nil {
 			return none, err
 		}
 		res, size, err := read()
 		fits := err != nil || s.try(size)
-		if turn.release(); fits {
+		turn.release()
+		if alone.release(); fits {
 			return res, err
 		}
 		if err := s.await(ctx, size); err != nil {

@@ -57,6 +57,9 @@ type Config struct {
 	// Calls that wait for a lock, a leadership or a task count as streams. Calls that renew or give
 	// back have MaxRequests of their own. MaxStreams also limits the different services that it looks up
 	// in a minute. The defaults are 256, 1024 and 1024.
+	//
+	// Above the defaults, the caller's memory for messages grows with MaxRequests and MaxStreams, and
+	// the holds and queues of all its sessions with MaxSessions.
 	MaxRequests, MaxStreams, MaxSessions int
 }
 

@@ -27,7 +27,10 @@ type budgets struct {
 
 	changes   budget // messages of streams
 	snapshots budget // the keys that watches begin with
-	reads     budget // counts reads, not bytes, because their size is known only afterwards
+
+	// These count reads, whose size is known only afterwards. A caller that already waits for memory
+	// has one at a time, since most of what it reads will be dropped.
+	reads, lastRead budget
 }
 
 type callBudgets struct {
@@ -44,7 +47,7 @@ func (b *budgets) init(requests, streams int) {
 	b.urgent.answers.init("renewals", requests*8<<10, callTimeout/2)
 	b.changes.init("changes", streams*4<<10, writeTimeout*3/2)
 	b.snapshots.init("snapshots", streams*4<<10, writeTimeout*3/2)
-	b.reads = budget{each: requests / 16}
+	b.reads, b.lastRead = budget{each: requests / 16}, budget{each: 1}
 	for _, calls := range []*callBudgets{&b.ordinary, &b.urgent} {
 		calls.requests.maxWaiting = requests // over HTTP/2, each has a buffer
 		calls.overdraft = budget{name: calls.requests.name, each: 1, patience: callTimeout / 2}
@@ -166,6 +169,13 @@ func (s *share) try(size int) bool {
 		b.serveWaiting()
 	}
 	return true
+}
+
+// contended reports whether other calls of the caller wait for the budget, and this one has nothing of it.
+func (s *share) contended() bool {
+	s.budget.mu.Lock()
+	defer s.budget.mu.Unlock()
+	return s.held == 0 && s.budget.queued[s.caller] > 0
 }
 
 func (s *share) release() { s.try(0) }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command"
@@ -25,8 +27,9 @@ type caller struct {
 	arrived time.Time
 	token   string // if it is from Config.TokenFile
 
-	answer   *share // set by serveWithin
-	textForm *error // the answer of requireText
+	decoded  proto.Message // see requestOf
+	answer   *share        // set by serveWithin
+	textForm *error        // the answer of requireText
 }
 
 type callerKey struct{}

@@ -29,7 +29,7 @@ func countElements(rt *route, message []byte, isJSON bool) (n int, err error) {
 	}
 	if isJSON {
 		n, _ = rawjson.Measure(message)
-	} else if n, err = countFields(rt.request, message, 0); err != nil {
+	} else if n, err = countFields(rt.request.Descriptor(), message, 0); err != nil {
 		return 0, err
 	}
 	if n > limit {

@@ -82,7 +82,10 @@ func payloadOf(value *structpb.Value, text string, limit int, asText bool) (p pa
 		if doc, err = protojson.Marshal(value); err != nil {
 			return p, invalid("%v", err)
 		}
-		doc = compact(doc) // protojson varies its white space
+		var compact bytes.Buffer
+		if json.Compact(&compact, doc) == nil { // protojson varies its white space
+			doc = compact.Bytes()
+		}
 	}
 	if doc, err = wire.CheckJSON(doc); err != nil {
 		return p, invalid("payload: %v", err)
@@ -102,15 +105,6 @@ func mayBeRounded(v *structpb.Value) bool {
 		slices.ContainsFunc(slices.Collect(maps.Values(v.GetStructValue().GetFields())), mayBeRounded)
 }
 
-// compact returns doc without white space, or nil if it is not valid JSON.
-func compact(doc []byte) []byte {
-	var out bytes.Buffer
-	if json.Compact(&out, doc) != nil {
-		return nil
-	}
-	return out.Bytes()
-}
-
 // inlineAsText rewrites a request in JSON so that the value of field becomes the text of its twin,
 // such as payloadJson. As a google.protobuf.Value it would have its decimals rounded, and take many
 // times its size. A request that the decoder or payloadOf must refuse stays as it is.
@@ -127,21 +121,30 @@ func inlineAsText(request []byte, field string) []byte {
 			key = nil
 			continue
 		}
-		doc := compact(item)
-		if doc == nil || hasLargeNumber(doc) || string(bytes.TrimSpace(request[keyAt+len(key):at])) != ":" {
+		if !json.Valid(item) || hasLargeNumber(item) || string(bytes.TrimSpace(request[keyAt+len(key):at])) != ":" {
 			break
 		}
-		out := make([]byte, 0, len(request)+bytes.Count(doc, []byte(`"`))+bytes.Count(doc, []byte(`\`))+len(`Json""`))
-		out = append(append(out, request[:keyAt]...), `"`+field+`Json":"`...)
-		for _, c := range doc {
-			if c == '"' || c == '\\' {
-				out = append(out, '\\')
-			}
-			out = append(out, c)
-		}
-		return append(append(out, '"'), request[at+len(item):]...)
+		out := make([]byte, 0, len(request)+bytes.Count(item, []byte(`"`))+bytes.Count(item, []byte(`\`))+len(`Json""`))
+		out = append(append(out, request[:keyAt]...), `"`+field+`Json":`...)
+		return append(appendQuoted(out, item), request[at+len(item):]...)
 	}
 	return request
+}
+
+// appendQuoted appends valid JSON as a string, without the white space between its tokens.
+func appendQuoted(out, doc []byte) []byte {
+	out = append(out, '"')
+	inString, escaped := false, false
+	for _, c := range doc {
+		if c == '"' || c == '\\' {
+			out = append(out, '\\')
+		}
+		if inString || c > ' ' {
+			out = append(out, c)
+		}
+		inString, escaped = inString != (c == '"' && !escaped), c == '\\' && !escaped
+	}
+	return append(out, '"')
 }
 
 // hasLargeNumber is mayBeRounded for text. The sender's own JSON library may have done the rounding.

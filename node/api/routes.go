@@ -28,7 +28,7 @@ const (
 type route struct {
 	name    string
 	class   class
-	request protoreflect.MessageDescriptor // nil for reflection
+	request protoreflect.MessageType // nil for reflection
 	handler http.Handler
 	results [len(outcomes)]atomic.Uint64
 }
@@ -98,12 +98,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func unary[Req, Res any](h *Handler, name string, cl class, serve func(context.Context, *caller, *Req) (*Res, error)) {
-	rt := &route{name: name, class: cl, request: descriptorOf[Req]()}
+	rt := &route{name: name, class: cl, request: typeOf[Req]()}
 	rt.handler = connect.NewUnaryHandler(Path+name, func(ctx context.Context, req *connect.Request[Req]) (*connect.Response[Res], error) {
 		c := ctx.Value(callerKey{}).(*caller)
 		ctx, cancel := withDeadline(ctx, cl)
 		defer cancel()
-		res, err := serve(ctx, c, req.Msg)
+		res, err := serve(ctx, c, requestOf(c, req.Msg))
 		if err == nil {
 			err = c.chargeAnswer(ctx, res)
 		}
@@ -116,10 +116,10 @@ func unary[Req, Res any](h *Handler, name string, cl class, serve func(context.C
 }
 
 func stream[Req, Res any](h *Handler, name string, serve func(context.Context, *caller, *Req, func(*Res) error) error) {
-	rt := &route{name: name, class: waiting, request: descriptorOf[Req]()}
+	rt := &route{name: name, class: waiting, request: typeOf[Req]()}
 	run := func(ctx context.Context, req *Req, send func(*Res) error) error {
 		c := ctx.Value(callerKey{}).(*caller)
-		return h.answer(rt, c, serve(ctx, c, req, func(res *Res) error { return sendWithin(ctx, h, c, res, send) }))
+		return h.answer(rt, c, serve(ctx, c, requestOf(c, req), func(res *Res) error { return sendWithin(ctx, h, c, res, send) }))
 	}
 	framed := connect.NewServerStreamHandler(Path+name, func(ctx context.Context, req *connect.Request[Req], out *connect.ServerStream[Res]) error {
 		return run(ctx, req.Msg, out.Send)
@@ -135,8 +135,8 @@ func stream[Req, Res any](h *Handler, name string, serve func(context.Context, *
 	h.routes[Path+name] = rt
 }
 
-func descriptorOf[Message any]() protoreflect.MessageDescriptor {
-	return any(new(Message)).(proto.Message).ProtoReflect().Descriptor()
+func typeOf[Message any]() protoreflect.MessageType {
+	return any(new(Message)).(proto.Message).ProtoReflect().Type()
 }
 
 // withDeadline ends a call shortly before its caller gives up, so that the caller learns the outcome.

@@ -42,7 +42,7 @@ func (h *Handler) sendSnapshot(ctx context.Context, c *caller, prefix string, se
 	}
 	s := h.quotas.budgets.snapshots.shareOf(c)
 	defer s.release()
-	all, err := readWithin(ctx, h, c, s, func() (*snapshot, int, error) { return h.readSnapshot(ctx, prefix, s) })
+	all, err := readWithin(ctx, h, c, s, pageRead, func() (*snapshot, int, error) { return h.readSnapshot(ctx, prefix, s) })
 	if err != nil {
 		return 0, fmt.Errorf("watch %s: %w", display.Quote(prefix), err)
 	}

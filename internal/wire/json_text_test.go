@@ -1,0 +1,47 @@
+package wire
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/rawjson"
+)
+
+func TestTheTextFormIsStable(t *testing.T) {
+	require.Equal(t, "\xc9\x00\x00\x00\x08JJSON[ 1]", string(KeepJSON([]byte("[ 1]"), 14)))
+
+	spaced := "[" + strings.Repeat(" ", 100) + "1]"
+	stored := KeepJSON([]byte(spaced), 40)
+	require.Len(t, stored, 40)
+	require.Equal(t, "\xc9\x00\x00\x00\x22JJSOZ", string(stored[:JSONTextOverhead]))
+	doc, ok := JSONText(stored)
+	require.True(t, ok)
+	require.Equal(t, spaced, string(doc))
+
+	require.Equal(t, "\xdd\x00\x00\x00\x01\x01", string(KeepJSON([]byte(spaced), 6)), "only the converted form fits")
+}
+
+func FuzzAnyJSONTextIsSafeToRead(f *testing.F) {
+	for _, doc := range []string{`{"A":[1,"\"]",{"$time":"x"}],"b":null}`, `{"$map":[[1,2]]}`, `["\`, `]`, `{"":{}}`, ""} {
+		f.Add([]byte(doc))
+	}
+	f.Fuzz(func(t *testing.T, doc []byte) {
+		for range rawjson.Members(doc) {
+		}
+		doc, err := CheckJSON(doc)
+		if err != nil {
+			return
+		}
+		if converted, _, err := ConvertJSON(doc); err == nil {
+			require.NoError(t, Check(converted, MaxElements))
+		}
+		var want, got any
+		if json.Unmarshal(doc, &want) == nil {
+			require.NoError(t, UnmarshalPayload(textForm(plainText, doc), &got))
+			require.Equal(t, want, got)
+		}
+	})
+}
