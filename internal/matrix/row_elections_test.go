@@ -10,17 +10,19 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 )
 
+var electionPromises = promises{
+	"exclusive": "A leader's context ends before another node leads.",
+	"tokens":    "Epochs only increase.",
+	"observed":  "Observe reports the leaders in order.",
+}
+
 func init() {
 	row(feature{
 		name:        "elections",
 		packages:    []string{"consensus/election"},
 		workload:    useElections,
 		interrupted: true,
-		promises: promises{
-			"exclusive": "A leader's context ends before another node leads.",
-			"tokens":    "Epochs only increase.",
-			"observed":  "Observe reports the leaders in order.",
-		},
+		promises:    electionPromises,
 	})
 }
 

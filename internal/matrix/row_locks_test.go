@@ -11,16 +11,18 @@ import (
 	"github.com/clatter-go/clatter/node"
 )
 
+var lockPromises = promises{
+	"exclusive": "A holder's context ends before the next holder is granted the lock.",
+	"tokens":    "Fencing tokens only increase.",
+	"released":  "A lock is free when its callers have returned.",
+}
+
 func init() {
 	row(feature{
 		name:     "locks",
 		packages: []string{"consensus/lock"},
 		workload: useLocks,
-		promises: promises{
-			"exclusive": "A holder's context ends before the next holder is granted the lock.",
-			"tokens":    "Fencing tokens only increase.",
-			"released":  "A lock is free when its callers have returned.",
-		},
+		promises: lockPromises,
 	})
 }
 
@@ -28,10 +30,7 @@ func useLocks(name string) program {
 	var invoice, slot resource
 	return func(p *process) (step, error) {
 		return func(ctx context.Context, c *call) error {
-			c.eventually("released", func(ctx context.Context, n *node.Node) error {
-				info, err := n.Mutex(name).Info(ctx)
-				return cmp.Or(err, want(info.Holding+info.Waiting == 0, "%+v", info))
-			})
+			c.eventually("released", isFree(name))
 			err := p.Mutex(name).Do(ctx, func(ctx context.Context, h *lock.Hold) error {
 				if err := invoice.use(ctx, p, h.Token(), workTime); err != nil {
 					return p.brief(err)
@@ -51,5 +50,13 @@ func useLocks(name string) program {
 				return errors.Join(slot.use(h.Context(), p, 0, workTime/10), p.frees(h.Unlock(ctx)))
 			})
 		}, nil
+	}
+}
+
+// isFree returns a test for call.eventually that passes if nobody has the lock or waits for it.
+func isFree(name string) func(context.Context, *node.Node) error {
+	return func(ctx context.Context, n *node.Node) error {
+		info, err := n.Mutex(name).Info(ctx)
+		return cmp.Or(err, want(info.Holding+info.Waiting == 0, "%+v", info))
 	}
 }

@@ -3,6 +3,7 @@ package matrix
 import (
 	"cmp"
 	"context"
+	"maps"
 	"strings"
 	"time"
 
@@ -13,24 +14,49 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
+var queuePromises = promises{
+	"not-lost":  "A durable task runs after Submit has returned nil.",
+	"no-effect": "A task that was refused never runs.",
+	"exclusive": "Tasks with one OrderKey run one at a time.",
+	"attempts":  "An attempt counts only if it fails or loses its worker.",
+	"after":     "A task waits for the tasks named in After.",
+}
+
 func init() {
+	all := promises{"memory": "Working off tasks is never refused for memory, also if the handler is made idempotent with once.Do."}
+	maps.Copy(all, queuePromises)
 	row(feature{
 		name:     "queues",
 		packages: []string{"workqueue", "workqueue/queuetype"},
-		workload: useQueues,
+		workload: func(name string) program { return useQueues(name, handleTasks) },
 		drains:   "not-lost",
-		promises: promises{
-			"memory":    "Working off tasks is never refused for memory, also if the handler is made idempotent with once.Do.",
-			"not-lost":  "A durable task runs after Submit has returned nil.",
-			"no-effect": "A task that was refused never runs.",
-			"exclusive": "Tasks with one OrderKey run one at a time.",
-			"attempts":  "An attempt counts only if it fails or loses its worker.",
-			"after":     "A task waits for the tasks named in After.",
-		},
+		promises: all,
 	})
 }
 
-func useQueues(name string) program {
+// A workerStart starts the workers of a process.
+type workerStart func(p *process, name string, q *workqueue.Queue[string], handle workqueue.Handler[string]) error
+
+func handleTasks(p *process, name string, q *workqueue.Queue[string], handle workqueue.Handler[string]) error {
+	p.serve(func(ctx context.Context) error {
+		return q.Handle(ctx, func(ctx context.Context, t *workqueue.Task[string]) error {
+			if !strings.HasPrefix(t.Payload, "after ") {
+				if err := t.Checkpoint("begun"); err != nil {
+					return err
+				}
+			}
+			if err := handle(ctx, t); err != nil {
+				return err
+			}
+			_, _, err := once.Do(ctx, p.Node, name+"/"+string(t.ID), func(context.Context, lock.Token) (bool, error) { return true, nil })
+			p.check("memory", err == nil || !strings.Contains(err.Error(), string(node.LimitMemoryBytes)), "%v", err)
+			return t.SetResult(t.Payload)
+		}, workqueue.Workers{N: 2})
+	})
+	return nil
+}
+
+func useQueues(name string, startWorkers workerStart) program {
 	var done tally
 	var ordered resource
 	return func(p *process) (step, error) {
@@ -38,19 +64,15 @@ func useQueues(name string) program {
 		if err != nil {
 			return nil, err
 		}
-		p.serve(func(ctx context.Context) error {
-			return q.Handle(ctx, func(ctx context.Context, t *workqueue.Task[string]) error {
-				p.check("attempts", t.Attempt == 1 || p.mayRepeat(), "attempt %d of %s", t.Attempt, t.Payload)
-				if first, ok := strings.CutPrefix(t.Payload, "after "); ok {
-					p.check("after", done.get(first) > 0, "%s has not run", first)
-				} else if err := cmp.Or(t.Checkpoint("begun"), ordered.use(ctx, p, 0, workTime)); err != nil {
-					return err
-				}
-				_, _, err := once.Do(ctx, p.Node, name+"/"+string(t.ID), func(context.Context, lock.Token) (bool, error) { return true, nil })
-				p.check("memory", err == nil || !strings.Contains(err.Error(), string(node.LimitMemoryBytes)), "%v", err)
-				done.add(t.Payload)
-				return t.SetResult(t.Payload)
-			}, workqueue.Workers{N: 2})
+		err = startWorkers(p, name, q, func(ctx context.Context, t *workqueue.Task[string]) error {
+			p.check("attempts", t.Attempt == 1 || p.mayRepeat(), "attempt %d of %s", t.Attempt, t.Payload)
+			if first, ok := strings.CutPrefix(t.Payload, "after "); ok {
+				p.check("after", done.get(first) > 0, "%s has not run", first)
+			} else if err := ordered.use(ctx, p, 0, workTime); err != nil {
+				return err
+			}
+			done.add(t.Payload)
+			return nil
 		})
 		return func(ctx context.Context, c *call) error {
 			submit := func(payload string, opts ...workqueue.TaskOption) (workqueue.TaskID, error) {
@@ -82,6 +104,6 @@ func useQueues(name string) program {
 				return errNotYet
 			}
 			return cmp.Or(err, want(result.State == "done", "%+v", result))
-		}, nil
+		}, err
 	}
 }
