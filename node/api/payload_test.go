@@ -71,16 +71,6 @@ var released = []struct {
 	},
 }
 
-// storedBytes is a payload as a Go worker of any release receives it.
-type storedBytes []byte
-
-func (s storedBytes) MarshalMsgpack() ([]byte, error) { return s, nil }
-
-func (s *storedBytes) UnmarshalMsgpack(b []byte) error {
-	*s = append(storedBytes{}, b...)
-	return nil
-}
-
 func quoted(doc string) []byte {
 	text, _ := json.Marshal(doc)
 	return text
@@ -93,7 +83,7 @@ func (c client) submit(queue, doc string) string {
 
 // readAs submits doc, and decodes it as a Go worker does.
 func readAs[T any](t *testing.T, n *node.Node, c client, doc string) (got T, err error) {
-	q, err := workqueue.Open[storedBytes](n, "q", workqueue.Config{})
+	q, err := workqueue.Open[api.StoredBytes](n, "q", workqueue.Config{})
 	require.NoError(t, err)
 	info, err := q.Info(t.Context(), workqueue.TaskID(c.submit("q", doc)))
 	require.NoError(t, err)
@@ -195,7 +185,7 @@ func TestTheReleasedFormIsWrittenUntilTheUpgradeIsFinalized(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.FinalizeAfter = node.FinalizeManually })).Node(0)
 		c, ctx := mount(t, n, api.Config{}), t.Context()
-		q, err := workqueue.Open[storedBytes](n, "q", workqueue.Config{})
+		q, err := workqueue.Open[api.StoredBytes](n, "q", workqueue.Config{})
 		require.NoError(t, err)
 		for _, r := range released {
 			c.submit("q", r.doc)
