@@ -17,6 +17,15 @@ need_api_tools() {
 	[ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
 }
 
+# Debian's nginx is unpacked and not installed, because installing it would start a server on port 80.
+need_nginx() {
+	PATH=$PATH:/usr/sbin:$tmp/nginx/usr/sbin
+	command -v nginx >/dev/null && return
+	apt_install libpcre2-8-0 # which also updates the lists of packages
+	env -C "$tmp" apt-get download -qq -o APT::Sandbox::User="$(id -un)" nginx || fail "cannot download nginx: put it in PATH"
+	dpkg -x "$tmp"/nginx_*.deb "$tmp/nginx"
+}
+
 # lint_clients checks a copy, so that node_modules and the tools' caches stay out of the checkout.
 lint_clients() (
 	cp examples/clients/clatter.{py,mjs} "$1"/*.{py,mjs,toml} "$1"/tsconfig.json "$tmp"
@@ -31,6 +40,7 @@ lint_clients() (
 step_api() {
 	local clients=node/api/testdata/clients
 	need_api_tools
+	need_nginx
 	env -C node/api/clatterv1 buf generate --output "$tmp"
 	diff -u node/api/clatterv1/clatter.pb.go "$tmp/clatter.pb.go" || fail "the generated code is outdated: run go generate ./node/api/..."
 	cp $clients/package{,-lock}.json "$tmp"
