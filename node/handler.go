@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/ingress"
 )
 
 // probeTime is how long a probe waits for an answer: Kubernetes gives up after a second
@@ -124,7 +125,7 @@ func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(display.JSON(doc), '\n')) // a client that has gone needs no error
+	_, _ = ingress.Writer(w, r).Write(append(display.JSON(doc), '\n')) // a client that has gone needs no error
 }
 
 func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
@@ -135,5 +136,5 @@ func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	_, _ = w.Write(metricsText(all))
+	_, _ = ingress.Writer(w, r).Write(metricsText(all))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/ingress"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -126,7 +127,9 @@ func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args ar
 	if err := d.authorize(r, Operate); err != nil {
 		return args, err
 	}
-	body := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxActionBytes))
+	timed, stop := ingress.Body(w, r)
+	defer stop()
+	body := json.NewDecoder(http.MaxBytesReader(w, timed, maxActionBytes))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&args); err != nil {
 		return args, fmt.Errorf("%w: the body of the action: %v", consensus.ErrInvalid, err)

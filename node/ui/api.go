@@ -22,6 +22,7 @@ import (
 const (
 	pageSize    = 50 // rows of a list
 	viewTimeout = 5 * time.Second
+	maxViews    = 32 // at a time, since each can read a few MiB to show much less
 )
 
 // A view reads a bounded amount of data for a page. Its result is sent as JSON.
@@ -85,22 +86,32 @@ func (d *dashboard) serveView(w http.ResponseWriter, r *http.Request, name strin
 		writeError(w, fmt.Errorf("view %s: %w", display.Quote(name), errNotFound))
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), stretch(d.node, viewTimeout))
-	defer cancel()
-	if _, err := d.node.Status(ctx); err != nil {
-		writeError(w, fmt.Errorf("node %s: %w", d.node.Name(), err))
-		return
-	}
-	select {
-	case <-d.recorder.use():
-	case <-ctx.Done():
-	}
-	result, err := read(d, ctx, request{r.URL.Query(), r, d.authorize(r, ReadValues) == nil})
+	result, err := d.readView(r, read)
 	if err != nil {
 		writeError(w, err)
 		return
 	}
 	writeJSON(w, http.StatusOK, result)
+}
+
+// readView runs a view once fewer than maxViews are running.
+func (d *dashboard) readView(r *http.Request, read view) (any, error) {
+	select {
+	case d.viewing <- struct{}{}:
+		defer func() { <-d.viewing }()
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), stretch(d.node, viewTimeout))
+	defer cancel()
+	if _, err := d.node.Status(ctx); err != nil {
+		return nil, fmt.Errorf("node %s: %w", d.node.Name(), err)
+	}
+	select {
+	case <-d.recorder.use():
+	case <-ctx.Done():
+	}
+	return read(d, ctx, request{r.URL.Query(), r, d.authorize(r, ReadValues) == nil})
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/clatter-go/clatter/internal/ingress"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/node/service"
@@ -31,6 +32,7 @@ type dashboard struct {
 	log      *slog.Logger
 	origins  *http.CrossOriginProtection
 	recorder *recorder
+	viewing  chan struct{} // a token for each running view
 
 	// These are opened at first use, and end with the node.
 	catalog    func() *service.Catalog
@@ -50,7 +52,7 @@ func Handler(n *node.Node, cfg Config) http.Handler {
 	queues := inspect.New(n)
 	d := &dashboard{
 		node: n, queues: queues, cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()),
-		origins: http.NewCrossOriginProtection(), recorder: newRecorder(n, queues, cfg.Record),
+		origins: http.NewCrossOriginProtection(), recorder: newRecorder(n, queues, cfg.Record), viewing: make(chan struct{}, maxViews),
 	}
 	d.catalog = sync.OnceValue(func() *service.Catalog { return service.Open(n, service.Config{Logger: d.log}) })
 	d.federation = sync.OnceValue(func() *site.Sites { return site.Open(n) })
@@ -61,6 +63,7 @@ func Handler(n *node.Node, cfg Config) http.Handler {
 }
 
 func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w = ingress.Writer(w, r)
 	header := w.Header()
 	header.Set("Content-Security-Policy", contentSecurityPolicy)
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")

@@ -6,20 +6,38 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/ingress"
 )
 
-// serveHTTP serves handler until stop is called. The returned context also ends if the server fails.
+// httpLimits leaves room for a few headers of the largest size, which take up to 20 times as much once parsed.
+var httpLimits = ingress.Limits{Conns: 1024, Bytes: 4 * http.DefaultMaxHeaderBytes}
+
+// serveHTTP serves handler within httpLimits until stop is called. The returned context also ends if the server fails.
 func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	server := &http.Server{
-		Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		Handler: handler, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		ConnState: func(c net.Conn, state http.ConnState) {
+			if state == http.StateIdle {
+				ingress.Answered(c)
+			}
+		},
 	}
+	var warned atomic.Int64 // the minute of the last warning
+	limited := ingress.Listen(listener, httpLimits, func() {
+		if minute := time.Now().Unix() / 60; warned.Swap(minute) != minute {
+			log.Warn("the HTTP server closes connections because it has too many, or too many bytes of requests: look for a client that does not close or finish them",
+				"addr", listener.Addr().String(), "max_connections", httpLimits.Conns, "max_request_bytes", httpLimits.Bytes)
+		}
+	})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		cancel(fmt.Errorf("serve HTTP: %w", server.Serve(listener)))
+		cancel(fmt.Errorf("serve HTTP: %w", server.Serve(limited)))
 	}()
 	return ctx, func() {
 		_ = server.Close() // its error is that of closing the listener

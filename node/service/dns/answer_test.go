@@ -20,7 +20,7 @@ func (h handler) ask(name string, kind uint16) *dns.Msg {
 
 func TestTheParentsOfNamesExist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := handler{t.Context(), catalogOf(t, service.Instance{Name: "orders", Addr: "10.0.0.1:80", Tags: []string{"v2", "v1.4.14"}}), true}
+		h := handler{t.Context(), catalogOf(t, service.Instance{Name: "orders", Addr: "10.0.0.1:80", Tags: []string{"v2", "v1.4.14"}}), true, make(chan struct{}, 1)}
 		for _, name := range []string{"_tcp", "_udp", "_v2", "14.orders", "4.14.orders"} {
 			m := h.ask(name, dns.TypeA)
 			require.Equal(t, dns.RcodeSuccess, m.Rcode, name)
@@ -47,7 +47,7 @@ func TestARestrictedNodeAnswersFromTheNearestTierWithAnAddress(t *testing.T) {
 		far := restricted(service.Config{}, service.Instance{Name: "app-far", Addr: "10.0.0.1:80"},
 			service.Instance{Name: "app-db", Addr: "10.0.0.1:80"}, service.Instance{Name: "app-web", Addr: "[fd00::1]:80"})
 		h := handler{t.Context(), restricted(service.Config{Failover: slices.Values([]*service.Catalog{far})},
-			service.Instance{Name: "app-db", Addr: "db.example:80"}, service.Instance{Name: "app-web", Addr: "10.0.0.2:80"}), true}
+			service.Instance{Name: "app-db", Addr: "db.example:80"}, service.Instance{Name: "app-web", Addr: "10.0.0.2:80"}), true, make(chan struct{}, 1)}
 		for _, name := range []string{"app-web", "app-far", "app-db"} {
 			require.Len(t, h.ask(name, dns.TypeA).Answer, 1, name)
 		}
@@ -65,7 +65,7 @@ func BenchmarkDatagram(b *testing.B) {
 		for i := range size {
 			instances = append(instances, service.Instance{Name: "orders", Addr: fmt.Sprintf("10.1.%d.%d:80", i/256, i%256)})
 		}
-		h := handler{b.Context(), catalogOf(b, instances...), true}
+		h := handler{b.Context(), catalogOf(b, instances...), true, make(chan struct{}, 1)}
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			require.NotEmpty(b, h.ask("orders", dns.TypeA).Answer)
 			for b.Loop() {

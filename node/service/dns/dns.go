@@ -18,6 +18,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/ingress"
 	"github.com/clatter-go/clatter/node/service"
 )
 
@@ -26,18 +27,23 @@ import (
 // shortage of file descriptors or memory. After any other error of a socket, it stops and returns that.
 //
 // Anyone who reaches the sockets can list the addresses of a service, so bind them to loopback
-// or to a private network.
+// or to a private network. Serve keeps at most 1,024 TCP connections, and closes the longest idle
+// one for a new one.
 func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var servers []*dns.Server
+	waiting := make(chan struct{}, maxWaiting)
 	if udp != nil {
 		defer func() { _ = udp.Close() }() // Shutdown has usually closed it
-		servers = append(servers, &dns.Server{PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true}, DecorateReader: retryReads(ctx)})
+		servers = append(servers, &dns.Server{PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true, waiting}, DecorateReader: func(r dns.Reader) dns.Reader {
+			return screen(retryReads(ctx)(r))
+		}})
 	}
 	if tcp != nil {
-		defer func() { _ = tcp.Close() }() // likewise
-		servers = append(servers, &dns.Server{Listener: retryingListener{tcp, ctx}, Handler: handler{ctx, c, false}})
+		defer func() { _ = tcp.Close() }()                                          // likewise
+		limited := ingress.Listen(retryingListener{tcp, ctx}, tcpLimits, func() {}) // a client asks again
+		servers = append(servers, &dns.Server{Listener: limited, Handler: handler{ctx, c, false, waiting}, DecorateReader: screen})
 	}
 	if c == nil || len(servers) == 0 {
 		return fmt.Errorf("serve DNS: %w: it needs a catalogue and at least one socket", consensus.ErrInvalid)
@@ -79,6 +85,7 @@ type handler struct {
 	ctx      context.Context
 	catalog  *service.Catalog
 	datagram bool
+	waiting  chan struct{} // a token for each question that may wait
 }
 
 // maxDatagram is the largest UDP answer. It avoids IP fragmentation.
@@ -104,7 +111,7 @@ func (h handler) reply(req *dns.Msg) *dns.Msg {
 	case len(req.Question) != 1:
 		m.Rcode = dns.RcodeFormatError
 	default:
-		answer(h.ctx, h.catalog, req.Question[0], m, size)
+		h.answer(req.Question[0], m, size)
 	}
 	if opt != nil {
 		m.SetEdns0(maxDatagram, false)
@@ -114,4 +121,18 @@ func (h handler) reply(req *dns.Msg) *dns.Msg {
 	// Missing additional records are no reason to ask again, and there is nothing larger than TCP.
 	m.Truncated = h.datagram && len(m.Answer) < answers
 	return m
+}
+
+// answer lets a question wait for the catalogue only while fewer than maxWaiting do.
+func (h handler) answer(q dns.Question, m *dns.Msg, size int) {
+	ctx := h.ctx
+	select {
+	case h.waiting <- struct{}{}:
+		defer func() { <-h.waiting }()
+	default:
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		cancel()
+	}
+	answer(ctx, h.catalog, q, m, size)
 }

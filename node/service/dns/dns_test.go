@@ -79,7 +79,7 @@ func TestGosResolverReadsEveryRecordType(t *testing.T) {
 
 func TestResponseCodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := handler{t.Context(), catalogOf(t, orders...), true}
+		h := handler{t.Context(), catalogOf(t, orders...), true, make(chan struct{}, 1)}
 		for _, c := range []struct {
 			name          string
 			kind          uint16
@@ -112,7 +112,7 @@ func TestACatalogueThatCannotBeReadAnswersServerFailure(t *testing.T) {
 		cluster := nodetest.New(t, 3)
 		c := service.Open(cluster.Node(0), service.Config{})
 		cluster.Crash(0)
-		m := handler{t.Context(), c, true}.reply(new(dns.Msg).SetQuestion("orders.service.clatter.", dns.TypeA))
+		m := handler{t.Context(), c, true, make(chan struct{}, 1)}.reply(new(dns.Msg).SetQuestion("orders.service.clatter.", dns.TypeA))
 		require.Equal(t, dns.RcodeServerFailure, m.Rcode)
 		require.NoError(t, c.Close())
 		require.ErrorIs(t, Serve(t.Context(), c, nil, nil), consensus.ErrInvalid)
@@ -125,7 +125,7 @@ func FuzzQuestion(f *testing.F) {
 		require.NoError(f, err)
 		f.Add(packet)
 	}
-	h := handler{f.Context(), catalogOf(f, orders...), true}
+	h := handler{f.Context(), catalogOf(f, orders...), true, make(chan struct{}, 1)}
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		var req dns.Msg
 		if req.Unpack(packet) != nil {

@@ -1,0 +1,56 @@
+package once_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/ingress"
+	"github.com/clatter-go/clatter/internal/ingress/ingresstest"
+	"github.com/clatter-go/clatter/node/nodetest"
+)
+
+func TestStalledClientsTakeBoundedMemoryForABoundedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := ingresstest.Serve(t, once.Handler(nodetest.Single(t), nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(w, r.Body)
+		})))
+		const large = 33 << 10
+		post := func(key string, length, sent int) net.Conn {
+			c := pipes.Send("")
+			go func() {
+				_, _ = fmt.Fprintf(c, "POST / HTTP/1.1\r\nHost: a\r\n%s: %s\r\nContent-Length: %d\r\n\r\n%s", once.KeyHeader, key, length, strings.Repeat("x", sent))
+			}()
+			return c
+		}
+		status := func(c net.Conn) int {
+			res, err := http.ReadResponse(bufio.NewReader(c), nil)
+			require.NoError(t, err)
+			require.NoError(t, res.Body.Close())
+			return res.StatusCode
+		}
+		unread := post("unread", large, large)
+		time.Sleep(time.Second)
+		for range 127 {
+			post("stalled", 2*large, large)
+		}
+		time.Sleep(time.Second)
+		require.Equal(t, http.StatusOK, status(post("last", large, large)), "a request that was served keeps no slot")
+		post("stalled", 2*large, large)
+		time.Sleep(time.Second)
+		require.Equal(t, http.StatusOK, status(post("small", 100, 100)))
+		require.Equal(t, http.StatusServiceUnavailable, status(post("large", large, large)))
+		time.Sleep(ingress.PieceTime)
+		require.Equal(t, http.StatusOK, status(post("large", large, large)))
+		require.True(t, ingresstest.IsClosed(unread))
+	})
+}
