@@ -38,12 +38,16 @@ type Coder struct {
 	Version uint8       // the cluster version whose fields are coded; 0 codes every field of this build
 	View    *View       // writing: the view that is being made or encoded; nil for all else
 
+	// MaxElements, unless it is 0, limits the messages in all the lists that are read.
+	MaxElements int
+
 	// Only this package may use these two, and the methods Need and Cut; see the package comment.
 	Buf    []byte  // writing: what is written so far; reading: what is at hand
 	Stream *Stream // reading: what follows Buf; nil if Buf is all
 
 	thirdRelease bool   // see ThirdReleaseElement
 	carried      string // the last carry that was coded in full
+	elements     int    // read so far; see MaxElements
 
 	observer Observer // see Observe
 }
@@ -200,13 +204,26 @@ func (c *Coder) Count(have int) int {
 	return int(n)
 }
 
+// countElements is Count for a list of messages, which it holds to MaxElements.
+func (c *Coder) countElements(have int) int {
+	n := c.Count(have)
+	if c.MaxElements == 0 {
+		return n
+	}
+	if c.elements += n; c.elements > c.MaxElements {
+		c.Fail("too many list elements")
+		return 0
+	}
+	return n
+}
+
 // List codes a list of messages. Each element is coded with its length in front,
 // so that elements, too, can gain fields.
 func List[T any, P interface {
 	*T
 	Fields(*Coder)
 }](c *Coder, v *[]T) {
-	n := c.Count(len(*v))
+	n := c.countElements(len(*v))
 	var all []T
 	if c.Reading {
 		if c.Reuse {

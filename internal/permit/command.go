@@ -18,13 +18,14 @@ func Command(raw []byte, clusterVersion int) (Request, error) {
 	return Decoded(&c, clusterVersion)
 }
 
-// Decoded is [Command] for a command whose envelope is already decoded.
+// Decoded is [Command] for a command whose envelope is already decoded. It runs before the sender is
+// authorized, so a command with more elements or names than [command.MaxElements] is ErrUnknown.
 func Decoded(c *command.Cmd, clusterVersion int) (Request, error) {
-	return describeCommand(Request{Op: c.Op}, c, clusterVersion)
+	return describeCommand(Request{Op: c.Op, maxAccesses: command.MaxElements(len(c.Body))}, c, clusterVersion)
 }
 
 // Pinned is [Decoded] for a cluster whose version never rises. It ignores newer fields, so every
-// build gives the same description.
+// build gives the same description, and it has no limit on elements.
 func Pinned(c *command.Cmd, clusterVersion uint8) (Request, error) {
 	return describeCommand(Request{Op: c.Op, pinned: clusterVersion}, c, int(clusterVersion))
 }
@@ -41,9 +42,13 @@ func describeCommand(r Request, c *command.Cmd, clusterVersion int) (Request, er
 }
 
 func (r *Request) decode(c *command.Cmd, m command.Message) {
-	if command.DecodeAt(c.Body, m, r.pinned) != nil {
-		r.unknown = true
+	var err error
+	if r.pinned != 0 {
+		err = command.DecodeAt(c.Body, m, r.pinned)
+	} else {
+		err = command.DecodeUntrusted(c.Body, m)
 	}
+	r.unknown = r.unknown || err != nil
 }
 
 // onSessions and the three methods like it report whether the command is one of theirs.

@@ -116,8 +116,9 @@ type Request struct {
 	// It is safe to allow whatever its Accesses are, and refusing it would leave a lock taken.
 	Releases bool
 
-	pinned  uint8 // see Pinned
-	unknown bool  // a part has a number that this build does not know
+	pinned      uint8 // see Pinned
+	maxAccesses int   // 0 for no limit
+	unknown     bool  // a part has a number that this build does not know, or there are too many
 }
 
 func (r *Request) name(a Action, k Kind, name string) { r.add(Access{a, k, name, false}) }
@@ -126,7 +127,13 @@ func (r *Request) prefix(a Action, k Kind, prefix string) { r.add(Access{a, k, p
 
 func (r *Request) cluster(a Action) { r.add(Access{Action: a, Kind: Cluster}) }
 
-func (r *Request) add(a Access) { r.Accesses = append(r.Accesses, a) }
+func (r *Request) add(a Access) {
+	if r.maxAccesses > 0 && len(r.Accesses) == r.maxAccesses {
+		r.unknown = true
+		return
+	}
+	r.Accesses = append(r.Accesses, a)
+}
 
 func (r *Request) session(id command.SessionID, role Role) {
 	if id != 0 {

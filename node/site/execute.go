@@ -13,19 +13,24 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/readonly"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 )
 
 const (
-	// maxPending bounds the requests under way at one gateway. Each weighs its bytes plus
-	// requestWeight, so there are 8,192 at most, and the node's own calls keep half of its capacity.
+	// maxPending bounds the requests under way at one gateway. Each weighs its bytes plus its
+	// decoded lists, or requestWeight if that is more. So there are 8,192 at most, and the node's own
+	// calls keep half of its capacity.
 	maxPending    = 32 << 20
 	requestWeight = 4 << 10
 	// maxAllWatches likewise leaves the node half of its own limit.
 	maxAllWatches = 1 << 15
 	// maxReads bounds the answers to reads that one stream has in memory.
 	maxReads = 64
+	// A stream has ownReads of those to itself, so that streams which do not read cannot hold it up.
+	// The rest come from the sharedReads of the gateway.
+	ownReads, sharedReads = 2, 128
 )
 
 // executor runs the calls of one remote node on this site's cluster.
@@ -38,6 +43,7 @@ type executor struct {
 	end     context.CancelFunc
 	tasks   sync.WaitGroup
 	reads   chan struct{} // a token for each read
+	own     chan struct{} // a token for each read that has none of gateway.reads
 
 	checking atomic.Int64 // routes whose owner is being looked up
 
@@ -70,7 +76,7 @@ func (g *gateway) serveSite(ctx context.Context, from string, c conn) {
 		g.stats.inbound.Add(1)
 		defer g.stats.inbound.Add(-1)
 		x := &executor{
-			g: g, cluster: g.node.Consensus(), caller: site + "/" + h.node, out: newOutbox(), reads: make(chan struct{}, maxReads),
+			g: g, cluster: g.node.Consensus(), caller: site + "/" + h.node, out: newOutbox(), reads: make(chan struct{}, maxReads), own: make(chan struct{}, ownReads),
 			running: map[uint64]*job{}, sessions: map[command.SessionID]bool{}, routes: map[command.SessionID]func(){},
 		}
 		return x.run(ctx, c)
@@ -211,7 +217,7 @@ func (x *executor) reserve(f frame, r *request) (release func(), err error) {
 			x.watches--
 		}, nil
 	}
-	weight, limit := int64(len(f.body)+requestWeight), int64(maxPending)
+	weight, limit := int64(len(f.body)+max(requestWeight, r.listBytes())), int64(maxPending)
 	if r.cmd.Op.Urgent() { // load must not cost a caller its sessions, or keep it from unlocking
 		limit *= 4
 	}
@@ -237,7 +243,7 @@ func (x *executor) fail(id uint64, err error) {
 }
 
 func (x *executor) answer(ctx context.Context, id uint64, res command.Result) {
-	x.out.send(ctx, frame{kind: frameResult, id: id, body: command.Encode(&res)})
+	x.out.sendMessage(ctx, frameResult, id, &res)
 }
 
 func (x *executor) command(ctx context.Context, f frame, r *request) error {
@@ -282,6 +288,15 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 	case <-ctx.Done():
 		return nil
 	}
+	pool := x.own
+	select {
+	case x.own <- struct{}{}:
+	case x.g.reads <- struct{}{}:
+		pool = x.g.reads
+	case <-ctx.Done():
+		return nil
+	}
+	defer func() { <-pool }()
 	if _, err := x.checkSessions(ctx, r); err != nil {
 		return err
 	}
@@ -304,7 +319,7 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 // cluster keeps its place, as for any slow watcher.
 func (x *executor) watch(ctx context.Context, f frame, j *job, filter bool) error {
 	var sent uint64
-	for u, err := range x.cluster.Watch(ctx, command.Topic(f.args[0]), string(f.body), command.Rev(f.args[1])) {
+	for u, err := range x.cluster.Watch(readonly.With(ctx), command.Topic(f.args[0]), string(f.body), command.Rev(f.args[1])) {
 		if err != nil {
 			return err
 		}
@@ -320,8 +335,8 @@ func (x *executor) watch(ctx context.Context, f frame, j *job, filter bool) erro
 				return nil
 			}
 		}
-		update := frame{kind: frameUpdate, id: f.id, body: command.Encode(&u.Event)}
-		if sent += update.cost(); !x.out.send(ctx, update) {
+		cost, ok := x.out.sendMessage(ctx, frameUpdate, f.id, &u.Event)
+		if sent += cost; !ok {
 			return nil
 		}
 	}

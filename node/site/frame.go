@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -95,10 +96,15 @@ type request struct {
 	query command.Query
 }
 
+// listBytes estimates the memory of the lists that r has beside its frame.
+func (r *request) listBytes() int { return 64*len(r.Accesses) + 16*len(r.Sessions) + 8*len(r.Tasks) }
+
 // parseRequest decodes a frameDo, frameQuery or frameWatch. The result aliases f.body.
 func parseRequest(f frame, clusterVersion int) (*request, error) {
 	r, err := &request{}, permit.ErrUnknown
 	switch {
+	case f.kind == frameDo && len(f.body) > maxCommand:
+		err = fmt.Errorf("a command has %d bytes, and the limit is %d", len(f.body), maxCommand)
 	case f.kind == frameDo && r.cmd.Decode(f.body) == nil:
 		r.Request, err = permit.Decoded(&r.cmd, clusterVersion)
 	case f.kind == frameQuery && command.Decode(f.body, &r.query) == nil:
@@ -180,6 +186,30 @@ func newOutbox() *outbox { return &outbox{ready: make(chan struct{}, 1)} }
 
 // send queues f, and waits for space first. It reports false if ctx ended before there was any.
 func (o *outbox) send(ctx context.Context, f frame) bool {
+	if !o.lockWithSpace(ctx) {
+		return false
+	}
+	defer o.mu.Unlock()
+	o.buf = f.append(o.buf)
+	signal(o.ready)
+	return true
+}
+
+// sendMessage is send for a frame whose body is m, and also returns its cost. It encodes m only once
+// there is space, or thousands of waiting watches would each hold a copy of the same change.
+func (o *outbox) sendMessage(ctx context.Context, kind byte, id uint64, m command.Message) (cost uint64, ok bool) {
+	if !o.lockWithSpace(ctx) {
+		return 0, false
+	}
+	defer o.mu.Unlock()
+	f := frame{kind: kind, id: id, body: command.Encode(m)}
+	o.buf = f.append(o.buf)
+	signal(o.ready)
+	return f.cost(), true
+}
+
+// lockWithSpace waits for space, and then holds o.mu. It reports false, without the lock, if ctx ended first.
+func (o *outbox) lockWithSpace(ctx context.Context) bool {
 	for o.mu.Lock(); len(o.buf) > outboxLimit; o.mu.Lock() {
 		if o.taken == nil {
 			o.taken = make(chan struct{})
@@ -192,9 +222,6 @@ func (o *outbox) send(ctx context.Context, f frame) bool {
 			return false
 		}
 	}
-	o.buf = f.append(o.buf)
-	o.mu.Unlock()
-	signal(o.ready)
 	return true
 }
 

@@ -39,6 +39,7 @@ type gateway struct {
 	stats   counters
 	pending atomic.Int64 // weight of the calls under way; see maxPending
 	watches atomic.Int64
+	reads   chan struct{} // see sharedReads
 
 	mu      sync.Mutex // guards what follows, and orders tasks.Add before tasks.Wait
 	open    bool       // it takes streams
@@ -76,7 +77,7 @@ func Serve(ctx context.Context, n *node.Node, cfg Config) error {
 		}
 	}
 	if err == nil {
-		g := &gateway{node: n, host: host, cfg: cfg, name: cfg.Site + "." + n.Name(), warned: map[string]time.Time{}}
+		g := &gateway{node: n, host: host, cfg: cfg, name: cfg.Site + "." + n.Name(), reads: make(chan struct{}, sharedReads), warned: map[string]time.Time{}}
 		g.log = host.Logger.With("gateway", g.name)
 		err = g.runAttached(ctx)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/readonly"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -312,8 +313,9 @@ func (a *audience) tell(out []byte, l *listener) ([]byte, error) {
 
 // near is a subscription at this node's own replica.
 type near struct {
-	sub  *subscription
-	bell mailbox.Signal
+	sub    *subscription
+	bell   mailbox.Signal
+	shares bool // its consumer needs no copies; see package readonly
 }
 
 // Watch starts a watch at this replica. A replica that needs longer than protocol.MarkTimeout for
@@ -321,7 +323,7 @@ type near struct {
 func (v *Voter) Watch(ctx context.Context, w protocol.WatchRequest) (protocol.Subscription, error) {
 	ctx, done := context.WithTimeout(ctx, protocol.MarkTimeout)
 	defer done()
-	n := &near{bell: mailbox.NewSignal()}
+	n := &near{bell: mailbox.NewSignal(), shares: readonly.Is(ctx)}
 	var err error
 	n.sub, err = v.subscribe(ctx, w, n.bell.Notify)
 	if err != nil {
@@ -337,7 +339,10 @@ func (n *near) Next(ctx context.Context) ([]protocol.Update, error) {
 	for {
 		batch, err := n.sub.take()
 		if len(batch) > 0 || err != nil {
-			return own(batch), err
+			if !n.shares {
+				batch = own(batch)
+			}
+			return batch, err
 		}
 		select {
 		case <-ctx.Done():
