@@ -21,6 +21,7 @@ const (
 	maxIdleStreams = 16 // kept open for calls to one peer
 	idleStream     = 30 * time.Second
 	messageTime    = 30 * time.Second // for the rest of a message whose first frame has come
+	answerTime     = 2 * messageTime  // for writing a large answer, after which its caller has given up
 	maxTimeout     = time.Hour        // of a call, at the peer
 )
 
@@ -310,10 +311,23 @@ func (t *Transport) serveCalls(ctx context.Context, from Peer, s *Stream) {
 			a = wire.Response{Code: uint64(failure.Code), Refused: failure.refused, Text: []byte(failure.Message)}
 		}
 		head = wire.AppendResponse(head[:0], a)
-		if _, err := s.sendMessage(head, resp); err != nil {
+		if err := s.sendAnswer(head, resp); err != nil {
 			return
 		}
 	}
+}
+
+// sendAnswer gives a large answer a deadline, so that a caller that does not read frees its memory.
+func (s *Stream) sendAnswer(head, body []byte) error {
+	if len(body) > rpcFrame {
+		_ = s.SetWriteDeadline(time.Now().Add(answerTime))
+		defer func() { _ = s.SetWriteDeadline(time.Time{}) }()
+	}
+	_, err := s.sendMessage(head, body)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		s.Cancel()
+	}
+	return err
 }
 
 // answer runs the handler of a method.
