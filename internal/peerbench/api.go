@@ -8,53 +8,36 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
 
-// dialer is a cluster that also serves gRPC.
-type dialer interface {
-	// dial returns a client of member n%3, with a connection and a session of its own.
-	dial(ctx context.Context, n int) (client, error)
-}
-
-// dialed is a cluster whose clients use gRPC.
-type dialed struct {
-	cluster
-	dialer
-}
-
-func (d dialed) client(ctx context.Context, n int) (client, error) { return d.dial(ctx, n) }
-
-// overGRPC runs a measurement with grpc-go clients on loopback, without TLS.
-func overGRPC(m measurement) measurement {
-	return func(ctx context.Context, b *bench) error {
-		if err := b.open(ctx, false); err != nil {
-			return err
-		}
-		d, ok := b.cluster.(dialer)
-		if !ok {
-			return errors.New("the system does not serve gRPC")
-		}
-		b.cluster, b.clients = dialed{b.cluster, d}, nil
-		return m(ctx, b)
+func serveAPI(n *node.Node, address string) error {
+	h, err := api.New(n, api.Config{})
+	if err != nil {
+		return err
 	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	go func() { _ = h.Serve(l, nil) }() // it ends with the node, and a failure fails the calls
+	return nil
 }
 
-func (c *clatterCluster) dial(ctx context.Context, n int) (client, error) {
-	for len(c.apis) < members {
-		h, err := api.New(c.nodes[len(c.apis)], api.Config{})
-		if err != nil {
-			return nil, err
-		}
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		go func() { _ = h.Serve(l, nil) }() // it ends with the node, and a failure fails the calls
-		c.apis = append(c.apis, l.Addr().String())
-	}
-	conn, err := grpc.NewClient(c.apis[n%members], grpc.WithTransportCredentials(insecure.NewCredentials()))
+// remoteMember is a member that callers reach over gRPC. Each client has a connection of its own.
+type remoteMember func(context.Context) (client, error)
+
+func (m remoteMember) client(ctx context.Context) (client, error) { return m(ctx) }
+func (remoteMember) leads(context.Context) (bool, error)          { return false, errors.ErrUnsupported }
+
+func dialClatter(_ context.Context, l layout) (member, error) {
+	return remoteMember(func(ctx context.Context) (client, error) { return newAPIClient(ctx, l.Clients[l.Number]) }), nil
+}
+
+func newAPIClient(ctx context.Context, address string) (client, error) {
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return nil, err
 	}

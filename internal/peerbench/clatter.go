@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -12,80 +11,88 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 const secret = "the secret of the benchmark"
 
 var discard = slog.New(slog.DiscardHandler)
 
-// clatterMember configures one node. The first three are the voters.
-type clatterMember struct {
-	Number   int
-	Dir      string
-	Voters   []string // addresses
-	NonVoter bool
-}
-
 func memberName(i int) string { return fmt.Sprint("m", i) }
 
-func (m clatterMember) start(ctx context.Context) (*node.Node, error) {
+// startNode starts node l.Number. The first three are the voters.
+func startNode(ctx context.Context, l layout, nonVoter bool) (*node.Node, error) {
 	cfg := node.Config{
-		Name: memberName(m.Number), Dir: filepath.Join(m.Dir, memberName(m.Number)), Listen: "127.0.0.1:0",
-		Join: m.Voters, NonVoter: m.NonVoter, Secret: secret, Logger: discard,
+		Name: memberName(l.Number), Dir: filepath.Join(l.Dir, memberName(l.Number)), Listen: "127.0.0.1:0",
+		Join: l.Peers, NonVoter: nonVoter, Secret: secret, Logger: discard,
 	}
-	if m.Number < members {
-		cfg.Listen, cfg.Expect = m.Voters[m.Number], members
+	if l.Number < members {
+		cfg.Listen, cfg.Expect = l.Peers[l.Number], members
 	}
 	return node.Start(ctx, cfg)
 }
 
-// serveClatter runs a voter in a process of its own.
-func serveClatter(ctx context.Context, m clatterMember) error {
-	n, err := m.start(ctx)
-	if err != nil {
-		return err
+// clatterMember is a voter in a process of its own.
+type clatterMember struct{ node *node.Node }
+
+func joinClatter(ctx context.Context, l layout) (member, error) {
+	n, err := startNode(ctx, l, false)
+	if err == nil && l.API {
+		err = serveAPI(n, l.Clients[l.Number])
 	}
-	<-ctx.Done()
-	return n.Close()
+	return clatterMember{n}, err
 }
 
+func (m clatterMember) client(ctx context.Context) (client, error) {
+	s, err := m.node.Session(ctx, time.Minute)
+	return &clatterClient{node: m.node, keys: m.node.KV(""), session: s}, err
+}
+
+func (m clatterMember) leads(ctx context.Context) (bool, error) {
+	s, err := m.node.Status(ctx)
+	return err == nil && s.Leader == m.node.Name(), err
+}
+
+func (m clatterMember) work(ctx context.Context, handled func()) (taskQueue, error) {
+	if err := m.node.Ready(ctx); err != nil {
+		return nil, err
+	}
+	q, err := workqueue.Open[[]byte](m.node, "tasks", workqueue.Config{})
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		// It ends with the process, and a failure shows as tasks that are not handled.
+		_ = q.Handle(ctx, func(context.Context, *workqueue.Task[[]byte]) error {
+			handled()
+			return nil
+		}, workqueue.Workers{N: handlers})
+	}()
+	return clatterQueue{q}, nil
+}
+
+type clatterQueue struct{ queue *workqueue.Queue[[]byte] }
+
+func (q clatterQueue) submit(ctx context.Context) error {
+	_, err := q.queue.Submit(ctx, payload)
+	return err
+}
+
+func (q clatterQueue) finished(ctx context.Context) (bool, error) {
+	s, err := q.queue.Stats(ctx)
+	return s.Ready+s.Scheduled+s.Waiting+s.Running+s.Retry == 0, err
+}
+
+// clatterCluster has its nodes in this process, for the rows that have no peers.
 type clatterCluster struct {
-	processes
-	template clatterMember
-	apis     []string     // addresses of the voters' APIs, from the first dial on
-	nodes    []*node.Node // in this process: the voters, unless those are processes, and then the others
+	processes // the voters of a large cluster
+	layout    layout
+	nodes     []*node.Node // the voters, unless those are processes, and then the others
 }
 
 func newClatter(dir string) (*clatterCluster, error) {
-	addresses, err := freeAddresses(members)
-	return &clatterCluster{template: clatterMember{Dir: dir, Voters: addresses}}, err
-}
-
-func startClatter(ctx context.Context, dir string, killable bool) (cluster, error) {
-	c, err := newClatter(dir)
-	if err == nil && killable {
-		err = c.launchVoters(ctx)
-	}
-	if err != nil {
-		return c, err
-	}
-	return c, c.add(ctx, members, killable)
-}
-
-// launchVoters starts the voters as processes.
-func (c *clatterCluster) launchVoters(ctx context.Context) error {
-	for i := range members {
-		m := c.template
-		m.Number = i
-		cmd, err := childCommand(ctx, roleClatter, m)
-		if err == nil {
-			err = c.launch(cmd, m.Dir)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	l, err := newLayout(ours, dir)
+	return &clatterCluster{layout: l}, err
 }
 
 // add starts nodes in this process, all at once, until there are so many.
@@ -93,9 +100,9 @@ func (c *clatterCluster) add(ctx context.Context, total int, nonVoters bool) err
 	first := len(c.nodes)
 	c.nodes = append(c.nodes, make([]*node.Node, total-first)...)
 	return parallel(total-first, total, func(i int) (err error) {
-		m := c.template
-		m.Number, m.NonVoter = len(c.servers())+first+i, nonVoters
-		c.nodes[first+i], err = m.start(ctx)
+		l := c.layout
+		l.Number = len(c.running()) + first + i
+		c.nodes[first+i], err = startNode(ctx, l, nonVoters)
 		return err
 	})
 }
@@ -112,31 +119,11 @@ func (c *clatterCluster) grow(ctx context.Context, total int, nonVoters bool) er
 	})
 }
 
-func (c *clatterCluster) client(ctx context.Context, n int) (client, error) {
-	at := c.nodes[n%members]
-	s, err := at.Session(ctx, time.Minute)
-	return &clatterClient{node: at, keys: at.KV(""), session: s}, err
-}
-
 func (c *clatterCluster) leadAtFirst(ctx context.Context) error {
 	return c.nodes[0].Admin().Transfer(ctx, memberName(0))
 }
 
-func (c *clatterCluster) killLeader(ctx context.Context) error {
-	s, err := c.nodes[0].Status(ctx)
-	if err != nil {
-		return err
-	}
-	for i, p := range c.servers() {
-		if s.Leader == memberName(i) {
-			p.kill()
-			return nil
-		}
-	}
-	return errors.New("no voter leads")
-}
-
-func (c *clatterCluster) stop() {
+func (c *clatterCluster) stop() error {
 	// Errors do not matter: the data is deleted.
 	_ = parallel(len(c.nodes), len(c.nodes)+1, func(i int) error {
 		if c.nodes[i] == nil {
@@ -144,7 +131,7 @@ func (c *clatterCluster) stop() {
 		}
 		return c.nodes[i].Close()
 	})
-	c.processes.stop()
+	return c.processes.stop()
 }
 
 type clatterClient struct {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -16,81 +15,37 @@ import (
 
 const shard = 1
 
-type dragonboatCluster struct {
-	processes // none
-	hosts     []dragonboatHost
-}
-
 // dragonboatHost is a member, and its client.
 type dragonboatHost struct {
-	host  *dragonboat.NodeHost
-	state *mapState
-	close func()
+	host    *dragonboat.NodeHost
+	state   *mapState
+	replica uint64
 }
 
-// startDragonboat uses the timers of the library's examples.
-func startDragonboat(_ context.Context, dir string, _ bool) (cluster, error) {
+// joinDragonboat uses the timers of the library's examples.
+func joinDragonboat(_ context.Context, l layout) (member, error) {
 	for _, name := range []string{"raft", "rsm", "transport", "dragonboat", "logdb", "raftpb", "config", "settings", "pebblekv", "registry", "server", "utils"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
-	c := &dragonboatCluster{}
-	addresses, err := freeAddresses(members)
-	if err != nil {
-		return c, err
-	}
 	targets := map[uint64]dragonboat.Target{}
-	for i, address := range addresses {
+	for i, address := range l.Peers {
 		targets[uint64(i+1)] = address
 	}
-	for i, address := range addresses {
-		host, err := dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: filepath.Join(dir, memberName(i)), RTTMillisecond: 200, RaftAddress: address})
-		if err != nil {
-			return c, err
-		}
-		state := newMapState()
-		c.hosts = append(c.hosts, dragonboatHost{host, state, sync.OnceFunc(host.Close)})
-		create := func(uint64, uint64) statemachine.IStateMachine { return dragonboatMachine{state} }
-		cfg := config.Config{ReplicaID: uint64(i + 1), ShardID: shard, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
-		if err := host.StartReplica(targets, false, create, cfg); err != nil {
-			return c, err
-		}
+	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: filepath.Join(l.Dir, memberName(l.Number)), RTTMillisecond: 200, RaftAddress: l.Peers[l.Number]})
+	if err != nil {
+		return nil, err
 	}
-	return c, nil
+	h := dragonboatHost{host, newMapState(), uint64(l.Number + 1)}
+	create := func(uint64, uint64) statemachine.IStateMachine { return dragonboatMachine{h.state} }
+	cfg := config.Config{ReplicaID: h.replica, ShardID: shard, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
+	return h, host.StartReplica(targets, false, create, cfg)
 }
 
-func (c *dragonboatCluster) client(_ context.Context, n int) (client, error) {
-	return c.hosts[n%members], nil
-}
+func (h dragonboatHost) client(context.Context) (client, error) { return h, nil }
 
-func (c *dragonboatCluster) leader() (int, error) {
-	id, _, known, err := c.hosts[0].host.GetLeaderID(shard)
-	if err != nil || !known {
-		return 0, errors.Join(errors.New("no member leads"), err)
-	}
-	return int(id) - 1, nil
-}
-
-func (c *dragonboatCluster) leadAtFirst(context.Context) error {
-	leader, err := c.leader()
-	if err != nil || leader == 0 {
-		return err
-	}
-	return errors.Join(errors.New("another member leads"), c.hosts[leader].host.RequestLeaderTransfer(shard, 1))
-}
-
-// killLeader closes the host, which does not transfer the leadership. stop waits for that.
-func (c *dragonboatCluster) killLeader(context.Context) error {
-	leader, err := c.leader()
-	if err == nil {
-		go c.hosts[leader].close()
-	}
-	return err
-}
-
-func (c *dragonboatCluster) stop() {
-	for _, h := range c.hosts {
-		h.close()
-	}
+func (h dragonboatHost) leads(context.Context) (bool, error) {
+	id, _, known, err := h.host.GetLeaderID(shard)
+	return known && id == h.replica, err
 }
 
 // dragonboatTimeout limits a call. The library requires a deadline.

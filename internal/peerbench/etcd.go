@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -14,137 +13,43 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcdMember configures one member.
-type etcdMember struct {
-	Number         int
-	Dir            string
-	Clients, Peers []string // addresses of all members
-}
+type etcdMember struct{ *embed.Etcd }
 
-func (m etcdMember) start() (*embed.Etcd, error) {
+func joinEtcd(_ context.Context, l layout) (member, error) {
 	cfg := embed.NewConfig()
-	cfg.Name, cfg.Dir = memberName(m.Number), filepath.Join(m.Dir, memberName(m.Number))
-	cfg.ListenClientUrls = []url.URL{{Scheme: "http", Host: m.Clients[m.Number]}}
-	cfg.ListenPeerUrls = []url.URL{{Scheme: "http", Host: m.Peers[m.Number]}}
+	cfg.Name, cfg.Dir = memberName(l.Number), filepath.Join(l.Dir, memberName(l.Number))
+	cfg.ListenClientUrls = []url.URL{{Scheme: "http", Host: l.Clients[l.Number]}}
+	cfg.ListenPeerUrls = []url.URL{{Scheme: "http", Host: l.Peers[l.Number]}}
 	cfg.AdvertiseClientUrls, cfg.AdvertisePeerUrls = cfg.ListenClientUrls, cfg.ListenPeerUrls
 	var all []string
-	for i, address := range m.Peers {
+	for i, address := range l.Peers {
 		all = append(all, memberName(i)+"=http://"+address)
 	}
 	cfg.InitialCluster = strings.Join(all, ",")
 	cfg.LogLevel, cfg.LogOutputs = "error", []string{cfg.Dir + ".log"}
-	return embed.StartEtcd(cfg)
+	e, err := embed.StartEtcd(cfg)
+	return etcdMember{e}, err
 }
 
-// serveEtcd runs a member in a process of its own.
-func serveEtcd(ctx context.Context, m etcdMember) error {
-	e, err := m.start()
-	if err != nil {
-		return err
-	}
+// client calls the embedded member directly.
+func (m etcdMember) client(ctx context.Context) (client, error) {
 	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-e.Err():
-		return err
-	}
-}
-
-type etcdCluster struct {
-	processes
-	endpoints []string
-	embedded  []*embed.Etcd // unless the members are processes
-	clients   []*clientv3.Client
-}
-
-func startEtcd(ctx context.Context, dir string, killable bool) (cluster, error) {
-	c := &etcdCluster{}
-	addresses, err := freeAddresses(2 * members)
-	if err != nil {
-		return c, err
-	}
-	c.endpoints = addresses[:members]
-	for i := range members {
-		if err := c.startMember(ctx, etcdMember{Number: i, Dir: dir, Clients: c.endpoints, Peers: addresses[members:]}, killable); err != nil {
-			return c, err
-		}
-	}
-	return c, nil
-}
-
-func (c *etcdCluster) startMember(ctx context.Context, m etcdMember, asProcess bool) error {
-	if asProcess {
-		cmd, err := childCommand(ctx, roleEtcd, m)
-		if err != nil {
-			return err
-		}
-		return c.launch(cmd, m.Dir)
-	}
-	e, err := m.start()
-	if err == nil {
-		c.embedded = append(c.embedded, e)
-	}
-	return err
-}
-
-func (c *etcdCluster) dial(_ context.Context, n int) (client, error) {
-	remote, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints[n%members:][:1], Logger: zap.NewNop()})
-	if err == nil {
-		c.clients = append(c.clients, remote)
-	}
-	return &etcdClient{client: remote}, err
-}
-
-// client calls an embedded member directly, and a process over gRPC.
-func (c *etcdCluster) client(ctx context.Context, n int) (client, error) {
-	if c.embedded == nil {
-		return c.dial(ctx, n)
-	}
-	server := c.embedded[n%members].Server
-	select {
-	case <-server.ReadyNotify():
+	case <-m.Server.ReadyNotify():
+		return &etcdClient{client: v3client.New(m.Server)}, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	local := v3client.New(server)
-	c.clients = append(c.clients, local)
-	return &etcdClient{client: local}, nil
 }
 
-func (c *etcdCluster) leadAtFirst(ctx context.Context) error {
-	for i, e := range c.embedded {
-		if self := e.Server.MemberID(); e.Server.Leader() == self {
-			if i == 0 {
-				return nil
-			}
-			return e.Server.MoveLeader(ctx, uint64(self), uint64(c.embedded[0].Server.MemberID()))
-		}
-	}
-	if c.embedded == nil { // only the failover row uses processes, and any leader will do
-		return nil
-	}
-	return errors.New("no member leads")
+func (m etcdMember) leads(context.Context) (bool, error) {
+	return m.Server.Leader() == m.Server.MemberID(), nil
 }
 
-func (c *etcdCluster) killLeader(ctx context.Context) error {
-	for i, p := range c.servers() {
-		if s, err := c.clients[0].Status(ctx, c.endpoints[i]); err == nil && s.Leader == s.Header.MemberId {
-			p.kill()
-			return nil
-		}
-	}
-	return errors.New("no member leads")
-}
-
-func (c *etcdCluster) stop() {
-	for _, client := range c.clients {
-		_ = client.Close() // an embedded client always reports that its context has ended
-	}
-	for _, e := range c.embedded {
-		e.Server.HardStop() // Close alone would first try to transfer the leadership
-		e.Close()
-	}
-	c.processes.stop()
+func dialEtcd(_ context.Context, l layout) (member, error) {
+	return remoteMember(func(context.Context) (client, error) {
+		remote, err := clientv3.New(clientv3.Config{Endpoints: l.Clients[l.Number:][:1], Logger: zap.NewNop()})
+		return &etcdClient{client: remote}, err
+	}), nil
 }
 
 type etcdClient struct {

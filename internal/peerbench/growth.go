@@ -17,12 +17,18 @@ import (
 
 // The rows in this file compare clatter with itself at two sizes.
 
-// openClatter starts the three voters.
+// openClatter starts three voters in this process, of which the first leads.
 func (b *bench) openClatter(ctx context.Context) (*clatterCluster, error) {
-	if err := b.open(ctx, false); err != nil {
+	c, err := newClatter(b.Dir)
+	if b.cluster = c; err != nil {
 		return nil, err
 	}
-	return b.cluster.(*clatterCluster), nil
+	if err := c.grow(ctx, members, false); err != nil {
+		return nil, err
+	}
+	err = retry(ctx, c.leadAtFirst)
+	time.Sleep(300 * time.Millisecond) // for all members to learn of it
+	return c, err
 }
 
 // reportPair records the rates of two loads, and the ratio of the second to the first.

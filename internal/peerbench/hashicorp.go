@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,120 +12,59 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// hashicorpCluster is also its only client. The library forwards nothing, so calls go to the leader.
-type hashicorpCluster struct {
-	processes  // none
-	transports []*raft.NetworkTransport
-	stores     []*raftboltdb.BoltStore
-	rafts      []*raft.Raft
-	states     []*mapState
-	last       atomic.Int32 // the member that led most recently
+// hashicorpMember is also its only client. The library forwards nothing, so calls fail at a follower.
+type hashicorpMember struct {
+	raft  *raft.Raft
+	state *mapState
 }
 
-func startHashicorp(_ context.Context, dir string, _ bool) (cluster, error) {
-	c := &hashicorpCluster{}
+func joinHashicorp(_ context.Context, l layout) (member, error) {
 	var group raft.Configuration
-	for i := range members {
-		t, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 3, 10*time.Second, hclog.NewNullLogger())
-		if err != nil {
-			return c, err
-		}
-		c.transports = append(c.transports, t)
-		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(memberName(i)), Address: t.LocalAddr()})
+	for i, address := range l.Peers {
+		group.Servers = append(group.Servers, raft.Server{ID: raft.ServerID(memberName(i)), Address: raft.ServerAddress(address)})
 	}
-	for i := range members {
-		if err := c.startMember(i, dir, group); err != nil {
-			return c, err
-		}
+	transport, err := raft.NewTCPTransportWithLogger(l.Peers[l.Number], nil, 3, 10*time.Second, hclog.NewNullLogger())
+	if err != nil {
+		return nil, err
 	}
-	return c, nil
-}
-
-func (c *hashicorpCluster) startMember(i int, dir string, group raft.Configuration) error {
 	cfg := raft.DefaultConfig()
-	cfg.LocalID, cfg.Logger = group.Servers[i].ID, hclog.NewNullLogger()
+	cfg.LocalID, cfg.Logger = group.Servers[l.Number].ID, hclog.NewNullLogger()
 	cfg.BatchApplyCh = true // the default is slower under load
 	cfg.SnapshotThreshold, cfg.SnapshotInterval = 1<<40, time.Hour
-	store, err := raftboltdb.NewBoltStore(filepath.Join(dir, memberName(i)))
+	store, err := raftboltdb.NewBoltStore(filepath.Join(l.Dir, memberName(l.Number)))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c.stores = append(c.stores, store)
 	logs, err := raft.NewLogCache(512, store) // as in Consul and Nomad
 	if err != nil {
-		return err
+		return nil, err
 	}
 	snapshots, state := raft.NewDiscardSnapshotStore(), newMapState()
-	if err := raft.BootstrapCluster(cfg, logs, store, snapshots, c.transports[i], group); err != nil {
-		return err
+	if err := raft.BootstrapCluster(cfg, logs, store, snapshots, transport, group); err != nil {
+		return nil, err
 	}
-	r, err := raft.NewRaft(cfg, hashicorpMachine{state}, logs, store, snapshots, c.transports[i])
-	if err == nil {
-		c.rafts, c.states = append(c.rafts, r), append(c.states, state)
-	}
-	return err
+	r, err := raft.NewRaft(cfg, hashicorpMachine{state}, logs, store, snapshots, transport)
+	return hashicorpMember{r, state}, err
 }
 
-func (c *hashicorpCluster) leader() (int, error) {
-	if i := c.last.Load(); c.rafts[i].State() == raft.Leader {
-		return int(i), nil
-	}
-	for i, r := range c.rafts {
-		if r.State() == raft.Leader {
-			c.last.Store(int32(i))
-			return i, nil
-		}
-	}
-	return 0, errors.New("no member leads")
+func (m hashicorpMember) client(context.Context) (client, error) { return m, nil }
+
+func (m hashicorpMember) leads(context.Context) (bool, error) {
+	return m.raft.State() == raft.Leader, nil
 }
 
-func (c *hashicorpCluster) client(context.Context, int) (client, error) { return c, nil }
-
-func (c *hashicorpCluster) leadAtFirst(context.Context) error { return nil }
-
-// killLeader shuts the member down, which does not transfer the leadership.
-func (c *hashicorpCluster) killLeader(context.Context) error {
-	i, err := c.leader()
-	if err != nil {
-		return err
-	}
-	c.rafts[i].Shutdown()
-	return c.transports[i].Close()
+func (m hashicorpMember) put(_ context.Context, key string, value []byte) error {
+	return m.raft.Apply(encodePut(key, value), 10*time.Second).Error()
 }
 
-// stop ignores errors, because the data is deleted.
-func (c *hashicorpCluster) stop() {
-	for _, r := range c.rafts {
-		_ = r.Shutdown().Error()
-	}
-	for _, t := range c.transports {
-		_ = t.Close()
-	}
-	for _, s := range c.stores {
-		_ = s.Close()
-	}
+func (m hashicorpMember) get(_ context.Context, key string) ([]byte, error) {
+	err := m.raft.VerifyLeader().Error()
+	return m.state.get(key), err
 }
 
-func (c *hashicorpCluster) put(_ context.Context, key string, value []byte) error {
-	i, err := c.leader()
-	if err != nil {
-		return err
-	}
-	return c.rafts[i].Apply(encodePut(key, value), 10*time.Second).Error()
-}
-
-func (c *hashicorpCluster) get(_ context.Context, key string) ([]byte, error) {
-	i, err := c.leader()
-	if err == nil {
-		err = c.rafts[i].VerifyLeader().Error()
-	}
-	return c.states[i].get(key), err
-}
-
-func (c *hashicorpCluster) watch(_ context.Context, key string, seen func([]byte)) error {
-	i, err := c.leader()
-	c.states[(i+1)%members].watch(key, seen)
-	return err
+func (m hashicorpMember) watch(_ context.Context, key string, seen func([]byte)) error {
+	m.state.watch(key, seen)
+	return nil
 }
 
 type hashicorpMachine struct{ state *mapState }

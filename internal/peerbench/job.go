@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime/pprof"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ func (s settings) timeout(rows int) time.Duration {
 type job struct {
 	Peer     string
 	Rows     []string
+	Brief    []string // the rows that get a shorter time
 	Round    int
 	Dir      string
 	Suites   string // directory of their binaries
@@ -35,8 +35,6 @@ type bench struct {
 	row     string
 	results []result // of the row
 	cluster cluster
-	clients []client
-	started time.Duration // from the start of the cluster to its first write
 }
 
 func runJob(ctx context.Context, j job) (err error) {
@@ -54,9 +52,13 @@ func runJob(ctx context.Context, j job) (err error) {
 		if b.row = r.name; !slices.Contains(j.Rows, r.name) {
 			continue
 		}
-		b.results = nil
+		b.results, b.Settings = nil, j.Settings
+		if slices.Contains(j.Brief, r.name) {
+			b.Settings.Time = briefTime(j.Settings.Time)
+		}
+		length := b.Settings.Time // a row may prolong its own
 		err := b.run(ctx, r)
-		o := outcome{Row: r.name, Peer: j.Peer, Round: j.Round, Failed: err != nil, Results: b.results}
+		o := outcome{Row: r.name, Peer: j.Peer, Round: j.Round, Time: length, Failed: err != nil, Results: b.results}
 		if err := errors.Join(err, json.NewEncoder(os.Stdout).Encode(o)); err != nil {
 			return fmt.Errorf("%s, %s: %w", j.Peer, r.name, err)
 		}
@@ -71,67 +73,32 @@ func (b *bench) run(ctx context.Context, r row) error {
 	if r.alone != nil {
 		return r.alone(ctx, b)
 	}
-	if b.cluster == nil {
-		if err := b.open(ctx, false); err != nil {
-			return err
+	d, ok := b.cluster.(*deployment)
+	if !ok {
+		var err error
+		if d, err = b.open(ctx, layout{}); err == nil && b.peer.warmUp > 0 {
+			err = b.warmUp(ctx, d)
 		}
-	}
-	return r.shared(ctx, b)
-}
-
-// open starts a cluster and waits until it serves, with member 0 as its leader. So a single caller
-// is at the leader in every system.
-func (b *bench) open(ctx context.Context, killable bool) error {
-	dir, err := os.MkdirTemp(b.Dir, "cluster")
-	if err != nil {
-		return err
-	}
-	began := time.Now()
-	if b.cluster, err = b.peer.start(ctx, dir, killable); err != nil {
-		return err
-	}
-	err = retry(ctx, func(ctx context.Context) error {
-		c, err := b.client(ctx, 0)
 		if err != nil {
 			return err
 		}
-		return c.put(ctx, "probe", []byte("x"))
-	})
-	if b.started = time.Since(began); err != nil {
-		return fmt.Errorf("first write: %w", err)
 	}
-	if err := retry(ctx, b.cluster.leadAtFirst); err != nil {
-		return fmt.Errorf("move the leader: %w", err)
+	if err := d.findLeader(ctx); err != nil {
+		return err
 	}
-	time.Sleep(300 * time.Millisecond) // for all members to learn of it
-	if b.Peer == "zookeeper" && !killable {
-		return b.warmUp(ctx)
-	}
-	return nil
+	return r.shared(ctx, b, d)
 }
 
-// close stops the cluster, and reports servers that have exited by themselves.
+// close stops the cluster, and reports processes that have exited by themselves.
 func (b *bench) close() (err error) {
 	if b.cluster != nil {
-		for _, p := range b.cluster.servers() {
+		for _, p := range b.cluster.running() {
 			err = errors.Join(err, p.failure())
 		}
-		b.cluster.stop()
+		err = errors.Join(err, b.cluster.stop())
 	}
-	b.cluster, b.clients = nil, nil
+	b.cluster = nil
 	return err
-}
-
-// client returns the n-th client. It is not safe for concurrent use.
-func (b *bench) client(ctx context.Context, n int) (client, error) {
-	for len(b.clients) <= n {
-		c, err := b.cluster.client(ctx, len(b.clients))
-		if err != nil {
-			return nil, err
-		}
-		b.clients = append(b.clients, c)
-	}
-	return b.clients[n], nil
 }
 
 // report records a result. note goes only to the progress line.
@@ -148,31 +115,24 @@ func (b *bench) reportFor(peer, part string, value float64, unit, note string) e
 	return nil
 }
 
-// profile starts the CPU profile that -cpuprofile asks for. A later one of the same row replaces it.
-func (b *bench) profile() (stop func() error, err error) {
+// profilePath returns the file that -cpuprofile asks for, or "". A later profile of the same row replaces it.
+func (b *bench) profilePath(suffix string) string {
 	if b.Settings.Profile == "" {
-		return func() error { return nil }, nil
+		return ""
 	}
-	f, err := os.Create(b.Settings.Profile + b.Peer + "-" + strings.ReplaceAll(b.row, "/", "-") + ".pprof")
-	if err != nil {
-		return nil, err
-	}
-	if err := pprof.StartCPUProfile(f); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return func() error {
-		pprof.StopCPUProfile()
-		return f.Close()
-	}, nil
+	return b.Settings.Profile + b.Peer + "-" + strings.ReplaceAll(b.row, "/", "-") + suffix + ".pprof"
 }
 
-// retry repeats try for up to a minute. One attempt may take two seconds.
+// patience is how long a system may take to start, to elect a leader or to answer.
+const patience = 30 * time.Second
+
+// retry repeats try until patience runs out. One attempt may take two seconds.
 func retry(ctx context.Context, try func(context.Context) error) error {
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
 		err := try(attempt)
 		cancel()
-		if err == nil || ctx.Err() != nil || time.Since(began) > time.Minute {
+		if err == nil || ctx.Err() != nil || time.Since(began) > patience {
 			return err
 		}
 	}

@@ -19,11 +19,11 @@ func largeCluster(size int) measurement {
 		if b.cluster = c; err != nil {
 			return err
 		}
-		if err := c.launchVoters(ctx); err != nil {
+		if _, err := c.launchApps(ctx, c.layout); err != nil {
 			return err
 		}
 		// Otherwise another node could be given a port that a voter has yet to bind.
-		for _, address := range c.template.Voters {
+		for _, address := range c.layout.Peers {
 			if err := retry(ctx, func(context.Context) error { return checkBound(address) }); err != nil {
 				return err
 			}
@@ -78,7 +78,7 @@ func (b *bench) reportIdle(ctx context.Context, c *clatterCluster) error {
 	if err := retry(ctx, c.leadAtFirst); err != nil {
 		return err
 	}
-	leader := c.servers()[0]
+	leader := c.running()[0]
 	leaderCPU, othersCPU := leader.cpu(), cpuTime(nil)
 	time.Sleep(idle)
 	leaderCPU, othersCPU = leader.cpu()-leaderCPU, cpuTime(nil)-othersCPU

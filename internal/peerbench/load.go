@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"runtime/pprof"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,68 +17,141 @@ import (
 // operation is the i-th call of one caller.
 type operation func(ctx context.Context, caller, i int) error
 
-// load is the outcome of a closed loop.
-type load struct {
-	rate float64 // operations per second
-	cpu  float64 // microseconds per operation, of the callers and all members
+// Window is the time in which operations count. The time before it is the warm-up.
+type Window struct {
+	Begin, End time.Time
+	Timed      bool   // each operation is timed
+	Profile    string // file for a CPU profile; "" for none
 }
 
-// closedLoop has each caller start its next operation when the last one has returned. It warms up
-// for a quarter of the time and then measures. Any error fails the measurement.
-func (b *bench) closedLoop(ctx context.Context, callers int, op operation) (load, error) {
-	var over atomic.Bool
-	counts := make([]struct {
-		atomic.Int64
-		_ [56]byte // a cache line for each caller
-	}, callers)
-	errs := make([]error, callers)
+// Tally is what callers did in a window.
+type Tally struct {
+	Operations int
+	Latencies  []time.Duration
+	Holds      []Hold // of the contended lock
+}
+
+// run has each caller start its next operation when the last one has returned. Any error fails the
+// measurement. An operation that ends after the window is timed but not counted, so that a stall at
+// the end shows in both figures.
+func (w Window) run(ctx context.Context, callers int, op operation) (Tally, error) {
+	var begun, over atomic.Bool
+	tallies, errs := make([]Tally, callers), make([]error, callers)
 	var wg sync.WaitGroup
 	for caller := range callers {
 		wg.Go(func() {
 			// Callers that shared a context would contend for its channel.
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			for i := 0; !over.Load() && errs[caller] == nil; i++ {
-				errs[caller] = op(ctx, caller, i)
-				counts[caller].Add(1)
+			var t Tally
+			var err error
+			for i, last := 0, time.Now(); err == nil && !over.Load(); i++ {
+				err = op(ctx, caller, i)
+				counts := begun.Load()
+				if counts && !over.Load() {
+					t.Operations++
+				}
+				if w.Timed {
+					took := time.Since(last)
+					if last = last.Add(took); counts {
+						t.Latencies = append(t.Latencies, took)
+					}
+				}
 			}
+			tallies[caller], errs[caller] = t, err
 		})
 	}
-	sample := func() (ops int64, cpu time.Duration, at time.Time) {
-		for i := range counts {
-			ops += counts[i].Load()
-		}
-		return ops, cpuTime(b.cluster.servers()), time.Now()
-	}
-	time.Sleep(b.Settings.Time / 4)
-	stopProfile, err := b.profile()
-	ops0, cpu0, began := sample()
-	time.Sleep(b.Settings.Time)
-	ops1, cpu1, ended := sample()
+	time.Sleep(time.Until(w.Begin))
+	began := time.Now()
+	begun.Store(true)
+	stopProfile, err := profile(w.Profile)
+	time.Sleep(time.Until(began.Add(w.End.Sub(w.Begin))))
 	over.Store(true)
+	elapsed := time.Since(began)
 	if err == nil {
 		err = stopProfile()
 	}
 	wg.Wait()
 	for _, failed := range errs {
 		if failed != nil {
-			return load{}, failed
+			return Tally{}, failed
 		}
 	}
-	if ops1 == ops0 {
-		return load{}, errors.New("no operation finished: use a longer -time")
-	}
-	ops := float64(ops1 - ops0)
-	return load{rate: ops / ended.Sub(began).Seconds(), cpu: float64((cpu1 - cpu0).Microseconds()) / ops}, err
+	t := sum(tallies)
+	// A busy process wakes late, which must not count as speed.
+	t.Operations = int(float64(t.Operations)*w.End.Sub(w.Begin).Seconds()/elapsed.Seconds() + 0.5)
+	return t, err
 }
 
-// reportRate runs a closed loop and records its rate.
-func (b *bench) reportRate(ctx context.Context, callers int, op operation) error {
-	l, err := b.closedLoop(ctx, callers, op)
-	if err != nil {
-		return err
+func sum(tallies []Tally) (all Tally) {
+	for _, t := range tallies {
+		all.Operations += t.Operations
+		all.Latencies = append(all.Latencies, t.Latencies...)
+		all.Holds = append(all.Holds, t.Holds...)
 	}
-	return b.report("", l.rate, perSecond, l.note())
+	return all
+}
+
+// p99 returns the least latency that 99 % of the operations do not exceed. There must be one.
+func (t Tally) p99() time.Duration {
+	slices.Sort(t.Latencies)
+	return t.Latencies[(len(t.Latencies)*99+99)/100-1]
+}
+
+// profile starts a CPU profile, unless path is "".
+func profile(path string) (stop func() error, err error) {
+	if path == "" {
+		return func() error { return nil }, nil
+	}
+	f, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := pprof.StartCPUProfile(f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() error {
+		pprof.StopCPUProfile()
+		return f.Close()
+	}, nil
+}
+
+// load is the outcome of a closed loop.
+type load struct {
+	Tally
+	rate float64 // operations per second
+	cpu  float64 // microseconds per operation, of the callers and all members
+}
+
+// measureLoad gives run a window that begins after a warm-up of a sixth of its length.
+func (b *bench) measureLoad(run func(Window) (Tally, error)) (load, error) {
+	begin := time.Now().Add(b.Settings.Time / 6)
+	w := Window{Begin: begin, End: begin.Add(b.Settings.Time)}
+	var cpu time.Duration
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		time.Sleep(time.Until(w.Begin))
+		before := cpuTime(b.cluster.running())
+		time.Sleep(time.Until(w.End))
+		cpu = cpuTime(b.cluster.running()) - before
+	})
+	t, err := run(w)
+	if wg.Wait(); err != nil {
+		return load{}, err
+	}
+	if t.Operations == 0 {
+		return load{}, errors.New("no operation finished: use a longer -time")
+	}
+	ops := float64(t.Operations)
+	return load{t, ops / b.Settings.Time.Seconds(), float64(cpu.Microseconds()) / ops}, nil
+}
+
+// closedLoop measures callers in this process.
+func (b *bench) closedLoop(ctx context.Context, callers int, op operation) (load, error) {
+	return b.measureLoad(func(w Window) (Tally, error) {
+		w.Profile = b.profilePath("")
+		return w.run(ctx, callers, op)
+	})
 }
 
 func (l load) note() string { return fmt.Sprintf("(%.1f µs of CPU each)", l.cpu) }

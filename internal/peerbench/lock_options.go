@@ -8,22 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 )
 
-// asyncLocks is locks with lock.AsyncUnlock. The peers' lock clients have no such option, and wait.
-func asyncLocks(callers int) measurement {
-	return func(ctx context.Context, b *bench) error {
-		lockers, err := b.lockers(ctx, callers)
-		if err != nil {
-			return err
-		}
-		for i, l := range lockers {
-			if c, ok := l.(*clatterClient); ok {
-				lockers[i] = asyncLocker{c}
-			}
-		}
-		return b.reportLocks(ctx, lockers)
-	}
-}
-
+// asyncLocker locks with lock.AsyncUnlock.
 type asyncLocker struct{ *clatterClient }
 
 func (c asyncLocker) lock(ctx context.Context, name string) (func(context.Context) error, error) {
@@ -33,12 +18,9 @@ func (c asyncLocker) lock(ctx context.Context, name string) (func(context.Contex
 
 // retainedLock measures a retake on one follower, and what the retention costs the other.
 func retainedLock(ctx context.Context, b *bench) error {
-	if err := b.open(ctx, false); err != nil {
+	c, err := b.openClatter(ctx)
+	if err != nil {
 		return err
-	}
-	c, ok := b.cluster.(*clatterCluster)
-	if !ok {
-		return errors.New("the system does not retain locks")
 	}
 	here, there, retain := c.nodes[1].Mutex("m"), c.nodes[2].Mutex("m"), lock.Retain(time.Minute)
 	retake := func(ctx context.Context, _, _ int) error {

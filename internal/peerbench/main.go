@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -39,14 +41,15 @@ func run(ctx context.Context) error {
 		return runChild(ctx, role)
 	}
 	var s settings
-	rowNames := flag.String("rows", "page", "rows or groups of rows, separated by commas; \"page\" is those of docs/benchmarks.md, and \"all\" adds the rest")
+	rowNames := flag.String("rows", "page", "rows or groups of rows, separated by commas; \"page\" is those of docs/benchmarks.md, \"readme\" those of the README, and \"all\" every row")
 	peerNames := flag.String("peers", "all", "systems to measure beside clatter, separated by commas, or \"none\"")
-	rounds := flag.Int("rounds", 3, "rounds, of which the tables show medians; 0 only compiles")
+	rounds := flag.Int("rounds", 5, "rounds, of which the tables show medians; 0 only compiles")
+	binaries := flag.String("binaries", "", "keep the suites' binaries in this `directory`, so that a later run need not link them")
 	list := flag.Bool("list", false, "print the rows and peers, and exit")
 	publishing := flag.Bool("publish", false, "save the results in "+resultsFile+", and rewrite the pages and the chart")
 	resume := flag.Bool("resume", false, "with -publish: keep the saved results, and measure only what failed or is missing")
 	redraw := flag.Bool("redraw", false, "rewrite the pages and the chart from "+resultsFile+", and exit")
-	flag.DurationVar(&s.Time, "time", time.Second, "length of one measurement under load")
+	flag.DurationVar(&s.Time, "time", 2500*time.Millisecond, "length of one measurement under load; \"page\" gives two fifths of it to the rows outside the README")
 	flag.IntVar(&s.Kills, "kills", 1, "leaders to kill in each round of the failover row")
 	flag.StringVar(&s.Profile, "cpuprofile", "", "write a CPU profile of each row to files with this `prefix`")
 	flag.Parse()
@@ -67,6 +70,16 @@ func run(ctx context.Context) error {
 		}
 		return publish(root, rec)
 	}
+	// The processes that use these paths have other working directories.
+	for _, path := range []*string{binaries, &s.Profile} {
+		if *path != "" && !filepath.IsAbs(*path) {
+			dir, err := os.Getwd()
+			if err != nil {
+				return err
+			}
+			*path = dir + "/" + *path
+		}
+	}
 	p, err := newPlan(*rowNames, *peerNames)
 	if err != nil {
 		return err
@@ -84,7 +97,7 @@ func run(ctx context.Context) error {
 		}
 		save = func() error { return errors.Join(rec.save(), publish(root, rec)) }
 	}
-	err = measure(ctx, p, s, *rounds, rec, save)
+	err = measure(ctx, p, s, *rounds, *binaries, rec, save)
 	for _, table := range []string{rec.peerTable(p.rows, p.peers), rec.suiteTable(p.rows), rec.ownTable(p.rows)} {
 		if table != "" {
 			fmt.Print("\n", table)
@@ -93,19 +106,24 @@ func run(ctx context.Context) error {
 	return err
 }
 
+// maxFailures is how often a peer may fail before the run leaves it out, because each failure can take long.
+const maxFailures = 3
+
 // measure adds to rec what it lacks, and calls save after each job. A row that fails does not stop the others.
-func measure(ctx context.Context, p *plan, s settings, rounds int, rec *record, save func() error) (err error) {
+func measure(ctx context.Context, p *plan, s settings, rounds int, binaries string, rec *record, save func() error) (err error) {
 	dir, err := os.MkdirTemp("", "peerbench")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	began := time.Now()
-	err = buildSuites(ctx, p.rows, dir)
+	binaries = cmp.Or(binaries, dir)
+	err = buildSuites(ctx, p.rows, binaries)
+	failures := map[string]int{}
 	for _, j := range p.jobs(rounds) {
-		j.Settings, j.Dir, j.Suites = s, dir, dir
+		j.Settings, j.Dir, j.Suites, j.Brief = s, dir, binaries, p.brief
 		j.Rows = slices.DeleteFunc(j.Rows, func(row string) bool { return rec.succeeded(row, j.Peer, j.Round) })
-		for len(j.Rows) > 0 {
+		for len(j.Rows) > 0 && (j.Peer == ours || failures[j.Peer] < maxFailures) {
 			outcomes, failed := runJobProcess(ctx, j)
 			if ctx.Err() != nil {
 				return errors.Join(err, context.Cause(ctx))
@@ -114,6 +132,7 @@ func measure(ctx context.Context, p *plan, s settings, rounds int, rec *record, 
 				rec.add(o)
 			}
 			if failed != nil {
+				failures[j.Peer]++
 				err = errors.Join(err, fmt.Errorf("%s, %s, round %d: %w", j.Peer, outcomes[len(outcomes)-1].Row, j.Round, failed))
 			}
 			j.Rows = j.Rows[len(outcomes):] // the rows after a failure get a new process

@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"time"
 )
 
 const (
@@ -18,38 +20,54 @@ type peer struct {
 	module string // if it is compiled into this program
 	about  string
 	groups []string // of the rows in which it takes part; clatter takes part in all
-	once   bool     // takes part only in the first round, because it is slow to warm up
 	needs  []program
-	// start launches an empty cluster, and need not wait until it serves. If killable is set, members
-	// run as processes where the system allows it. The caller stops the cluster, also after an error.
-	start func(ctx context.Context, dir string, killable bool) (cluster, error)
+	// rounds limits the rounds in which it takes part, unless -peers names it; 0 is no limit.
+	rounds     int
+	warmUp     time.Duration // for a JIT compiler
+	leaderOnly bool          // it forwards nothing, so all callers are at the leader
+	// serve launches the servers, in the order of their numbers. It is nil for a system that is embedded.
+	serve func(ctx context.Context, l layout, ps *processes) error
+	// join runs in each application process, and need not wait until the system serves.
+	join func(ctx context.Context, l layout) (member, error)
+	// dial replaces join in a process that uses the system's gRPC API.
+	dial func(ctx context.Context, l layout) (member, error)
 }
 
 var peers = []peer{
-	{name: ours, about: "3 nodes in this process, QUIC with TLS", start: startClatter},
+	{name: ours, about: "3 embedded nodes, QUIC with TLS", join: joinClatter, dial: dialClatter},
 	{
-		name: "etcd", module: "go.etcd.io/etcd/server/v3", about: "3 embedded members, plain TCP", start: startEtcd,
+		name: "etcd", module: "go.etcd.io/etcd/server/v3", about: "3 embedded members, plain TCP", join: joinEtcd, dial: dialEtcd,
 		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "dragonboat", module: "github.com/lni/dragonboat/v4",
-		about: "3 hosts in this process, plain TCP, a map as the state machine, no snapshots", start: startDragonboat,
+		name: "dragonboat", module: "github.com/lni/dragonboat/v4", rounds: briefRounds,
+		about: "3 embedded hosts, plain TCP, a map as the state machine, no snapshots", join: joinDragonboat,
 		groups: []string{"write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "hashicorp-raft", title: "hashicorp/raft", module: "github.com/hashicorp/raft",
-		about: "the same, with BoltDB and a log cache; all callers are at the leader", start: startHashicorp,
+		name: "hashicorp-raft", title: "hashicorp/raft", module: "github.com/hashicorp/raft", rounds: briefRounds, leaderOnly: true,
+		about: "the same, with BoltDB and a log cache; all callers are at the leader", join: joinHashicorp,
 		groups: []string{"write", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "zookeeper", title: "ZooKeeper", once: true,
-		about: "3 servers, plain TCP; a read is sync and get", start: startZooKeeper, needs: []program{java, zooKeeperJar},
+		name: "zookeeper", title: "ZooKeeper", rounds: 1, warmUp: 9 * time.Second, needs: []program{java, zooKeeperJar},
+		about: "3 servers, plain TCP; a read is sync and get", serve: serveZooKeeper, join: joinZooKeeper,
 		groups: []string{"lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "redis", title: "Redis",
-		about: "1 server without a replica, appendfsync always, plain TCP; locks by redsync", start: startRedis, needs: []program{redisServer},
+		name: "redis", title: "Redis", needs: []program{redisServer},
+		about: "1 server without a replica, appendfsync always, plain TCP; locks by redsync", serve: serveRedis, join: joinRedis,
 		groups: []string{"lock", "handover", "write", "read"},
+	},
+	{
+		name: "river", title: "River", module: "github.com/riverqueue/river", needs: []program{postgreSQL},
+		about: "1 PostgreSQL server without a replica, plain TCP", serve: servePostgreSQL, join: joinRiver,
+		groups: []string{"durable"},
+	},
+	{
+		name: "asynq", module: "github.com/hibiken/asynq", needs: []program{redisServer},
+		about: "1 Redis server without a replica, appendfsync always, plain TCP", serve: serveAsynq, join: joinAsynq,
+		groups: []string{"durable"},
 	},
 }
 
@@ -68,20 +86,41 @@ func peerTitle(name string) string {
 	return cmp.Or(p.title, name)
 }
 
-// cluster is a running system.
+// cluster is a running system, as its job sees it.
 type cluster interface {
-	// client returns a new client of member n%3, with a session of its own.
-	client(ctx context.Context, n int) (client, error)
-	// leadAtFirst makes member 0 the leader. It is repeated until it succeeds.
-	leadAtFirst(ctx context.Context) error
-	// killLeader stops the leader without notice to the others.
-	killLeader(ctx context.Context) error
-	// servers returns the members that are processes.
-	servers() []*process
-	stop()
+	// running returns the processes that were started for it.
+	running() []*process
+	stop() error
 }
 
-// client is one session. It ends with the process of its job.
+// member is a system as one application process sees it. It ends with that process.
+type member interface {
+	// client returns a new client, with a session of its own.
+	client(ctx context.Context) (client, error)
+	// leads reports whether this member is the leader.
+	leads(ctx context.Context) (bool, error)
+}
+
+// worker is a member that has a durable queue.
+type worker interface {
+	// work starts handlers that only call handled.
+	work(ctx context.Context, handled func()) (taskQueue, error)
+}
+
+type taskQueue interface {
+	// submit returns when the store has synced one more task.
+	submit(ctx context.Context) error
+	// finished asks the store whether all of its tasks have ended.
+	finished(ctx context.Context) (bool, error)
+}
+
+// tasksOnly is embedded in members that have no keys.
+type tasksOnly struct{}
+
+func (tasksOnly) client(context.Context) (client, error) { return nil, errors.ErrUnsupported }
+func (tasksOnly) leads(context.Context) (bool, error)    { return false, errors.ErrUnsupported }
+
+// client is one session. It ends with its process.
 type client interface {
 	put(ctx context.Context, key string, value []byte) error
 	// get reads with the strongest consistency that the system has.

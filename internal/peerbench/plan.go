@@ -5,13 +5,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // plan is what the flags select.
 type plan struct {
 	rows  []row
-	peers []peer // clatter first
+	peers []peer   // clatter first
+	brief []string // the rows that only "page" selects and that are not in the README
 }
+
+// A brief row has at most briefRounds rounds, and briefTime of the time.
+const briefRounds = 2
+
+func briefTime(full time.Duration) time.Duration { return full * 2 / 5 }
 
 func newPlan(rowNames, peerNames string) (*plan, error) {
 	p := new(plan)
@@ -23,15 +30,17 @@ func split(list string) []string {
 }
 
 func (p *plan) selectRows(names []string) error {
-	used := map[string]bool{"all": true, "page": true}
+	used := map[string]bool{"all": true, "page": true, "readme": true}
 	named := func(name string) bool {
 		group, _, _ := strings.Cut(name, "/")
 		used[name], used[group] = true, true
 		return slices.Contains(names, "all") || slices.Contains(names, name) || slices.Contains(names, group)
 	}
 	for _, r := range rows {
-		if named(r.name) || !r.extra && slices.Contains(names, "page") {
+		if named(r.name) || r.headline && (slices.Contains(names, "readme") || slices.Contains(names, "page")) {
 			p.rows = append(p.rows, r)
+		} else if !r.extra && slices.Contains(names, "page") {
+			p.rows, p.brief = append(p.rows, r), append(p.brief, r.name)
 		}
 	}
 	for _, name := range names {
@@ -53,6 +62,9 @@ func (p *plan) selectPeers(names []string) error {
 	}
 	for _, s := range peers {
 		asked := s.name == ours || slices.Contains(names, "all") || slices.Contains(names, s.name)
+		if slices.Contains(names, s.name) {
+			s.rounds = 0
+		}
 		if asked && slices.ContainsFunc(p.rows, func(r row) bool { return r.includes(s) }) {
 			p.peers = append(p.peers, s)
 		}
@@ -64,6 +76,12 @@ func (p *plan) selectPeers(names []string) error {
 func (r row) includes(s peer) bool {
 	group, _, _ := strings.Cut(r.name, "/")
 	return s.name == ours || slices.Contains(s.groups, group)
+}
+
+// measures reports whether a system runs a row in a round.
+func (p *plan) measures(r row, s peer, round int) bool {
+	repeats := s.name != ours && slices.ContainsFunc(p.rows, func(other row) bool { return other.name == r.peersAs })
+	return r.includes(s) && !repeats && (round <= briefRounds || !slices.Contains(p.brief, r.name))
 }
 
 // checkInstalled names every program that the plan needs and that is missing.
@@ -84,11 +102,14 @@ func (p *plan) checkInstalled() (err error) {
 func (p *plan) jobs(rounds int) (jobs []job) {
 	var own, compared []job // that run once
 	for round := 1; round <= rounds; round++ {
-		systems := slices.DeleteFunc(slices.Clone(p.peers), func(s peer) bool { return s.once && round > 1 })
+		systems := slices.DeleteFunc(slices.Clone(p.peers), func(s peer) bool { return s.rounds > 0 && round > s.rounds })
+		if round%2 == 0 { // so that no system is always first
+			slices.Reverse(systems)
+		}
 		for _, s := range systems {
 			shared := job{Peer: s.name, Round: round}
 			for _, r := range p.rows {
-				if r.shared != nil && r.includes(s) {
+				if r.shared != nil && p.measures(r, s, round) {
 					shared.Rows = append(shared.Rows, r.name)
 				}
 			}
@@ -99,7 +120,7 @@ func (p *plan) jobs(rounds int) (jobs []job) {
 		for _, r := range p.rows {
 			for _, s := range systems {
 				switch j := (job{Peer: s.name, Round: round, Rows: []string{r.name}}); {
-				case r.shared != nil || !r.includes(s):
+				case r.shared != nil || !p.measures(r, s, round):
 				case !r.once:
 					jobs = append(jobs, j)
 				case round == 1 && r.own:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,18 +21,15 @@ import (
 const (
 	roleVariable = "PEERBENCH_ROLE"
 	roleJob      = "job"
-	roleClatter  = "clatter"
-	roleEtcd     = "etcd"
+	roleApp      = "app"
 )
 
 func runChild(ctx context.Context, role string) error {
 	switch role {
 	case roleJob:
 		return withArgument(ctx, runJob)
-	case roleClatter:
-		return withArgument(ctx, serveClatter)
-	case roleEtcd:
-		return withArgument(ctx, serveEtcd)
+	case roleApp:
+		return withArgument(ctx, serveApp)
 	}
 	return fmt.Errorf("%s is set to the unknown role %q: unset it", roleVariable, role)
 }
@@ -65,7 +63,7 @@ func command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// process is a running server.
+// process is a running server or application process.
 type process struct {
 	cmd  *exec.Cmd
 	log  string // file with its output
@@ -89,9 +87,14 @@ func startProcess(cmd *exec.Cmd, dir string) (*process, error) {
 	return p, nil
 }
 
+// kill sends SIGKILL, unless the command has another way to cancel, and waits.
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended already
-	<-p.done
+	select {
+	case <-p.done:
+	default:
+		_ = p.cmd.Cancel() // it may have ended just now
+		<-p.done
+	}
 }
 
 // failure returns the end of the server's output if it has exited by itself.
@@ -121,7 +124,10 @@ func (p *process) cpu() (used time.Duration) {
 }
 
 // processes is embedded in clusters.
-type processes struct{ all []*process }
+type processes struct {
+	all      []*process
+	cleanups []func() error // run when all have ended
+}
 
 func (ps *processes) launch(cmd *exec.Cmd, dir string) error {
 	p, err := startProcess(cmd, dir)
@@ -131,12 +137,17 @@ func (ps *processes) launch(cmd *exec.Cmd, dir string) error {
 	return err
 }
 
-func (ps *processes) servers() []*process { return ps.all }
+func (ps *processes) running() []*process { return ps.all }
 
-func (ps *processes) stop() {
-	for _, p := range ps.all {
+// stop ends the clients before their servers.
+func (ps *processes) stop() (err error) {
+	for _, p := range slices.Backward(ps.all) {
 		p.kill()
 	}
+	for _, cleanup := range ps.cleanups {
+		err = errors.Join(err, cleanup())
+	}
+	return err
 }
 
 // cpuTime returns the CPU time that this process and the servers have used.

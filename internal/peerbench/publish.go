@@ -24,17 +24,19 @@ func render(repository string, rec *record) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	headline, err := newPlan(headlineRows, "etcd,redis")
+	headline, err := newPlan("readme", "etcd,redis,river,asynq")
 	if err != nil {
 		return nil, err
 	}
+	isTask := func(r row) bool { return r.name == "durable" }
+	tasks := rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), func(r row) bool { return !isTask(r) }), page.peers)
 	files := map[string]string{filepath.Join(repository, "docs/benchmarks.svg"): rec.chart()}
 	for name, sections := range map[string]map[string]string{
-		"README.md": {"headline": rec.peerTable(headline.rows, headline.peers)},
+		"README.md": {"headline": rec.peerTable(headline.rows, headline.peers) + "\n" + rec.headlineMethod()},
 		"docs/benchmarks.md": {
 			"run":    rec.describe(),
-			"peers":  rec.peerTable(page.rows, page.peers),
-			"suites": rec.suiteTable(page.rows),
+			"peers":  rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), isTask), page.peers),
+			"suites": strings.TrimPrefix(tasks+"\n"+rec.suiteTable(page.rows), "\n"),
 			"own":    rec.ownTable(page.rows),
 		},
 	} {
@@ -62,23 +64,6 @@ func splice(page, section, content string) (string, error) {
 		return "", fmt.Errorf("no section from %s to %s: restore the markers", begin, end)
 	}
 	return before + begin + "\n\n" + content + "\n" + end + after, nil
-}
-
-// describe says where the run took place, and what failed in it.
-func (rec *record) describe() string {
-	rounds := 0
-	var failed []string
-	for _, o := range rec.Outcomes {
-		rounds = max(rounds, o.Round)
-		if name := fmt.Sprintf("`%s` (%s)", o.Row, peerTitle(o.Peer)); o.Failed && !slices.Contains(failed, name) {
-			failed = append(failed, name)
-		}
-	}
-	text := fmt.Sprintf("Commit `%s` on %s, with `-rounds %d -time %v`.\n", rec.Commit, rec.Machine, rounds, rec.Time)
-	if len(failed) > 0 {
-		text += "These rows failed in at least one round: " + strings.Join(failed, ", ") + ".\n"
-	}
-	return text
 }
 
 // replaceFile leaves the old content in place if it is interrupted.

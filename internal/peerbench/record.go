@@ -19,6 +19,7 @@ const resultsFile = "results.json"
 type record struct {
 	Commit, Machine string
 	Time            time.Duration     // of one measurement under load
+	Processes       bool              `json:",omitempty"` // the members of the systems that are compared were processes of their own
 	Versions        map[string]string // of the peers
 	Outcomes        []outcome
 }
@@ -27,7 +28,8 @@ type record struct {
 type outcome struct {
 	Row, Peer string
 	Round     int
-	Failed    bool `json:",omitempty"`
+	Time      time.Duration `json:",omitempty"` // of its measurement under load
+	Failed    bool          `json:",omitempty"`
 	Results   []result
 }
 
@@ -45,12 +47,12 @@ func openRecord(ctx context.Context, s settings, resume bool) (*record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find the commit with git: %w", err)
 	}
-	now := &record{Commit: strings.TrimSpace(string(commit)), Machine: describeMachine(), Time: s.Time, Versions: peerVersions(ctx)}
+	now := &record{Commit: strings.TrimSpace(string(commit)), Machine: describeMachine(), Time: s.Time, Processes: true, Versions: peerVersions(ctx)}
 	if !resume {
 		return now, nil
 	}
 	saved, err := loadRecord()
-	if err == nil && (saved.Commit != now.Commit || saved.Machine != now.Machine || saved.Time != now.Time) {
+	if err == nil && (saved.Commit != now.Commit || saved.Machine != now.Machine || saved.Time != now.Time || !saved.Processes) {
 		err = fmt.Errorf("%s is another run, of commit %s with -time %v on %s: omit -resume to replace it", resultsFile, saved.Commit, saved.Time, saved.Machine)
 	}
 	return saved, err
@@ -76,7 +78,7 @@ func peerVersions(ctx context.Context) map[string]string {
 	versions, number := map[string]string{}, regexp.MustCompile(`\d+\.\d+`)
 	build, built := debug.ReadBuildInfo()
 	for _, p := range peers {
-		if len(p.needs) > 0 {
+		if p.module == "" && len(p.needs) > 0 {
 			out, _ := command(ctx, "dpkg-query", "-W", p.needs[0].debian).Output()
 			versions[p.name] = string(number.Find(out))
 		} else if built {

@@ -2,46 +2,49 @@ package main
 
 import (
 	"context"
-	"errors"
 	"math"
 	"net"
+	"syscall"
 
 	"github.com/go-redsync/redsync/v4"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 )
 
-type redisCluster struct {
-	processes
-	address string
-}
-
 type silentRedis struct{}
 
 func (silentRedis) Printf(context.Context, string, ...any) {}
 
-func startRedis(ctx context.Context, dir string, _ bool) (cluster, error) {
-	redis.SetLogger(silentRedis{})
-	c := &redisCluster{}
-	addresses, err := freeAddresses(1)
+func silenceRedis() { redis.SetLogger(silentRedis{}) }
+
+func serveRedis(ctx context.Context, l layout, ps *processes) error { return launchRedis(ctx, l, ps) }
+
+// launchRedis starts a server in a process group of its own, so that a child that rewrites its log ends with it.
+func launchRedis(ctx context.Context, l layout, ps *processes, options ...string) error {
+	host, port, err := net.SplitHostPort(l.Clients[0])
 	if err != nil {
-		return c, err
+		return err
 	}
-	c.address = addresses[0]
-	host, port, err := net.SplitHostPort(c.address)
-	if err != nil {
-		return c, err
-	}
-	return c, c.launch(command(ctx, redisServer.path, "--bind", host, "--port", port, "--save", "", "--appendonly", "yes", "--appendfsync", "always"), dir)
+	options = append(options, "--bind", host, "--port", port, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
+	cmd := command(ctx, redisServer.path, options...)
+	cmd.SysProcAttr.Setpgid = true
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return ps.launch(cmd, l.Dir)
 }
 
-func (c *redisCluster) client(context.Context, int) (client, error) {
-	r := redis.NewClient(&redis.Options{Addr: c.address, PoolSize: 64, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1})
+type redisMember struct{ address string }
+
+func joinRedis(_ context.Context, l layout) (member, error) {
+	silenceRedis()
+	return redisMember{l.Clients[0]}, nil
+}
+
+func (m redisMember) client(context.Context) (client, error) {
+	r := redis.NewClient(&redis.Options{Addr: m.address, PoolSize: 64, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1})
 	return redisClient{r, redsync.New(goredis.NewPool(r))}, nil
 }
 
-func (*redisCluster) leadAtFirst(context.Context) error { return nil }
-func (*redisCluster) killLeader(context.Context) error  { return errors.ErrUnsupported }
+func (redisMember) leads(context.Context) (bool, error) { return true, nil }
 
 type redisClient struct {
 	redis *redis.Client

@@ -84,10 +84,10 @@ func clatterShards(b *testing.B) {
 	ctx, o := b.Context(), new(ownership)
 	var runs sync.WaitGroup
 	defer runs.Wait()
-	started, err := startClatter(ctx, b.TempDir(), false)
-	defer started.stop()
+	c, err := newClatter(b.TempDir())
+	defer func() { noError(b, c.stop()) }()
 	noError(b, err)
-	c := started.(*clatterCluster)
+	noError(b, c.add(ctx, members, false))
 	noError(b, c.grow(ctx, shardNodes, true))
 	groups := make([]*shards.Group, shardNodes)
 	first, _ := o.phase(b, shardCount, func() {
@@ -130,16 +130,31 @@ func clatterShards(b *testing.B) {
 	b.ReportMetric(failover, "failover-s")
 }
 
+// embedEtcd starts three members in this process.
+func embedEtcd(b *testing.B) (all []member) {
+	l, err := newLayout("etcd", b.TempDir())
+	noError(b, err)
+	for l.Number = range members {
+		m, err := joinEtcd(b.Context(), l)
+		noError(b, err)
+		b.Cleanup(func() {
+			m.(etcdMember).Server.HardStop() // Close alone would first try to transfer the leadership
+			m.(etcdMember).Close()
+		})
+		all = append(all, m)
+	}
+	return all
+}
+
 // etcdShards gives etcd its best case: each election has one candidate, and a second only before a move.
 func etcdShards(b *testing.B) {
 	ctx, o := b.Context(), new(ownership)
-	c, err := startEtcd(ctx, b.TempDir(), false)
-	defer c.stop()
-	noError(b, err)
+	all := embedEtcd(b)
 	sessions := make([]*concurrency.Session, shardNodes)
 	for i := range sessions {
-		member, err := c.client(ctx, i)
+		member, err := all[i%members].client(ctx)
 		noError(b, err)
+		defer func() { _ = member.(*etcdClient).client.Close() }() // it always reports that its context has ended
 		sessions[i], err = concurrency.NewSession(member.(*etcdClient).client)
 		noError(b, err)
 		defer sessions[i].Orphan()

@@ -1,11 +1,9 @@
 package main
 
 var taskSuite = &suite{
-	dir: "workqueue/testdata/peers", args: "-test.benchtime=1x -tasks=6000", needs: []program{redisServer, postgreSQL},
+	dir: "workqueue/testdata/peers", args: "-test.benchtime=1x -tasks=6000", needs: []program{postgreSQL},
 	figures: []figure{
 		{"single submits", ours, "Single/clatter", "tasks/s", perSecond},
-		{"single submits", "asynq", "Single/asynq-always", "tasks/s", perSecond},
-		{"single submits", "River", "Single/river-Insert", "tasks/s", perSecond},
 		{"single submits", "JetStream", "Single/jetstream-always", "tasks/s", perSecond},
 		{"batches of 100", ours, "Batch/clatter", "tasks/s", perSecond},
 		{"batches of 100", "River", "Batch/river-InsertManyFast", "tasks/s", perSecond},

@@ -16,25 +16,44 @@ const (
 	times     = "×"
 )
 
-// peerTable has a column for each system.
+// peerTable has a column for each system that has a result in one of the rows.
 func (rec *record) peerTable(rows []row, systems []peer) string {
-	header := []string{"Workload"}
-	for _, s := range systems {
-		header = append(header, strings.TrimSpace(peerTitle(s.name)+" "+rec.Versions[s.name]))
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
+		return r.own || r.suite != nil || len(rec.series(r.name, ours, "").rounds) == 0
+	})
+	header, lines := []string{"Workload"}, make([][]string, len(rows))
+	for i, r := range rows {
+		lines[i] = []string{r.title}
 	}
-	var lines [][]string
-	for _, r := range rows {
-		base := rec.series(r.name, ours, "")
-		if r.own || r.suite != nil || len(base.rounds) == 0 {
+	for _, s := range systems {
+		if !slices.ContainsFunc(rows, func(r row) bool { return rec.cell(r, s.name) != "" }) {
 			continue
 		}
-		line := []string{r.title, base.String()}
-		for _, s := range systems[1:] {
-			line = append(line, base.speedup(rec.series(r.name, s.name, "")).String())
+		header = append(header, strings.TrimSpace(peerTitle(s.name)+" "+rec.Versions[s.name]))
+		for i, r := range rows {
+			lines[i] = append(lines[i], rec.cell(r, s.name))
 		}
-		lines = append(lines, line)
 	}
 	return markdown(header, lines)
+}
+
+// cell has clatter's figure or a peer's ratio, and each rate that has a p99 beside that.
+func (rec *record) cell(r row, system string) string {
+	name := r.name
+	if system != ours && r.peersAs != "" && len(rec.series(name, system, "").rounds) == 0 {
+		name = r.peersAs
+	}
+	figure, p99 := rec.series(name, system, ""), rec.series(name, system, p99Part).String()
+	ratio := rec.series(r.name, ours, "").speedup(figure).String()
+	switch {
+	case system == ours && p99 == "":
+		return figure.String()
+	case system == ours:
+		return figure.String() + ", p99 " + p99
+	case p99 == "" || ratio == "":
+		return ratio
+	}
+	return figure.String() + ", p99 " + p99 + "<br>" + ratio
 }
 
 // suiteTable has a line for each part of the suites that have peers.

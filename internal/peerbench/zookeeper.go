@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,39 +17,33 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-type zooKeeperCluster struct {
-	processes
-	addresses []string // for clients, in the order of the processes
-	killable  bool
-}
-
-func startZooKeeper(ctx context.Context, dir string, killable bool) (cluster, error) {
-	c := &zooKeeperCluster{killable: killable}
-	addresses, err := freeAddresses(3 * members)
+func serveZooKeeper(ctx context.Context, l layout, ps *processes) error {
+	// There are spare ones, because the layout's addresses are not bound yet and may recur.
+	elections, err := freeAddresses(3 * members)
 	if err != nil {
-		return c, err
+		return err
 	}
-	c.addresses = addresses[:members]
+	elections = slices.DeleteFunc(elections, func(a string) bool { return slices.Contains(l.Peers, a) || slices.Contains(l.Clients, a) })
 	port := func(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
 	common := "tickTime=2000\ninitLimit=10\nsyncLimit=5\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nadmin.enableServer=false\n"
 	for i := range members {
-		common += fmt.Sprintf("server.%d=%s:%s\n", i+1, addresses[members+i], port(addresses[2*members+i]))
+		common += fmt.Sprintf("server.%d=%s:%s\n", i+1, l.Peers[i], port(elections[i]))
 	}
-	for i, address := range c.addresses {
-		own := filepath.Join(dir, memberName(i))
+	for i, address := range l.Clients {
+		own := filepath.Join(l.Dir, memberName(i))
 		cmd := command(ctx, java.path, "-Xmx1000m", "-Dzookeeper.jmx.log4j.disable=true", "-cp", zooKeeperJar.path,
 			"org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg")
 		err := errors.Join(os.Mkdir(own, 0o700),
 			os.WriteFile(filepath.Join(own, "myid"), fmt.Append(nil, i+1), 0o600),
 			os.WriteFile(filepath.Join(own, "zoo.cfg"), fmt.Appendf(nil, "%sdataDir=%s\nclientPort=%s\n", common, own, port(address)), 0o600))
 		if err == nil {
-			err = c.launch(cmd, own)
+			err = ps.launch(cmd, own)
 		}
 		if err != nil {
-			return c, err
+			return err
 		}
 	}
-	return c, nil
+	return nil
 }
 
 // zooKeeperMode returns "leader" or "follower" for a server that serves, and otherwise "".
@@ -87,66 +82,47 @@ func connectZooKeeper(ctx context.Context, address string) (*zk.Conn, error) {
 	return conn, nil
 }
 
-func (c *zooKeeperCluster) client(_ context.Context, n int) (client, error) {
-	return &zooKeeperClient{cluster: c, member: n % members}, nil
+type zooKeeperMember struct {
+	address  string
+	failover bool
 }
 
-// leadAtFirst renumbers the servers, since ZooKeeper cannot move its leader.
-func (c *zooKeeperCluster) leadAtFirst(context.Context) error {
-	leader := -1
-	for i, address := range c.addresses {
-		switch zooKeeperMode(address) {
-		case "":
-			return errors.New("a server does not serve")
-		case "leader":
-			leader = i
-		}
-	}
-	if leader < 0 {
-		return errors.New("no server leads")
-	}
-	c.addresses[0], c.addresses[leader] = c.addresses[leader], c.addresses[0]
-	c.all[0], c.all[leader] = c.all[leader], c.all[0]
-	return nil
+func joinZooKeeper(_ context.Context, l layout) (member, error) {
+	return zooKeeperMember{l.Clients[l.Number], l.Failover}, nil
 }
 
-func (c *zooKeeperCluster) killLeader(ctx context.Context) error {
-	err := c.leadAtFirst(ctx)
-	if err == nil {
-		c.all[0].kill()
-	}
-	return err
+func (m zooKeeperMember) client(context.Context) (client, error) {
+	return &zooKeeperClient{zooKeeperMember: m}, nil
+}
+
+func (m zooKeeperMember) leads(context.Context) (bool, error) {
+	return zooKeeperMode(m.address) == "leader", nil
 }
 
 var openACL = zk.WorldACL(zk.PermAll)
 
 type zooKeeperClient struct {
-	cluster *zooKeeperCluster
-	member  int
+	zooKeeperMember
 
-	mu      sync.Mutex // guards what follows
-	address string
-	conn    *zk.Conn
+	mu   sync.Mutex // guards conn
+	conn *zk.Conn
 }
 
-// session connects on first use, and again if leadAtFirst has renumbered the servers.
+// session connects on first use.
 func (c *zooKeeperClient) session(ctx context.Context) (conn *zk.Conn, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if address := c.cluster.addresses[c.member]; address != c.address {
-		if conn, err = connectZooKeeper(ctx, address); err != nil {
-			return nil, err
-		}
-		c.address, c.conn = address, conn
+	if c.conn == nil {
+		c.conn, err = connectZooKeeper(ctx, c.address)
 	}
-	return c.conn, nil
+	return c.conn, err
 }
 
 func (c *zooKeeperClient) put(ctx context.Context, key string, value []byte) (err error) {
 	var conn *zk.Conn
 	// A new session for each write keeps the client's sleep out of the failover time.
-	if c.cluster.killable {
-		if conn, err = connectZooKeeper(ctx, c.cluster.addresses[c.member]); err == nil {
+	if c.failover {
+		if conn, err = connectZooKeeper(ctx, c.address); err == nil {
 			defer conn.Close()
 		}
 	} else {
