@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +20,12 @@ func memStats() (m runtime.MemStats) {
 	runtime.GC()
 	runtime.ReadMemStats(&m)
 	return m
+}
+
+// settle lets the gateway do all that it can.
+func settle() {
+	time.Sleep(time.Second)
+	synctest.Wait()
 }
 
 func requireGrowthBelow(t *testing.T, limit, before, after uint64) {
@@ -48,11 +55,11 @@ func TestUnreadWatchesDoNotEachKeepACopyOfAChange(t *testing.T) {
 		for id := range uint64(watches) {
 			require.NoError(t, c.WriteFrames(frame{kind: frameWatch, id: id + 1, args: [3]uint64{uint64(command.TopicKeys)}, body: []byte("k")}.append(nil)))
 		}
-		time.Sleep(time.Second)
+		settle()
 		before := memStats()
 		_, err := g.node.KV("").Put(t.Context(), "k", make([]byte, size))
 		require.NoError(t, err)
-		time.Sleep(time.Second)
+		settle()
 		requireGrowthBelow(t, watches*size/4, before.HeapAlloc, memStats().HeapAlloc)
 		for got := 0; got < watches; {
 			f, err := readFrame(c.conn)
@@ -76,7 +83,7 @@ func TestStreamsThatDoNotReadShareALimitAndDelayNoOther(t *testing.T) {
 				require.NoError(t, c.WriteFrames(get.append(nil)))
 			}
 		}
-		time.Sleep(time.Second)
+		settle()
 		requireGrowthBelow(t, streams*maxReads*size/2, before.HeapAlloc, memStats().HeapAlloc)
 		other, _ := connectAs(t, g, "ams", "a")
 		res, err := other.ask(get)

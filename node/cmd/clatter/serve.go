@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/ingress"
 )
 
-// httpLimits leaves room for a few headers of the largest size, which take up to 20 times as much once parsed.
+// httpLimits leaves room for a few headers of the largest size, which can take 30 times as much once parsed.
 var httpLimits = ingress.Limits{Conns: 1024, Bytes: 4 * http.DefaultMaxHeaderBytes}
 
 // serveHTTP serves handler within httpLimits until stop is called. The returned context also ends if the server fails.
