@@ -129,7 +129,7 @@ func drawQueue(d dice, nodes int, volatile bool) queuePlan {
 		if c.AtMostOnce = d.oneIn(3); c.AtMostOnce {
 			c.MaxAttempts = 1
 		}
-	case !p.has(viaAPI): // the defaults would apply whenever only API workers are left
+	default:
 		c.MaxReady, c.Concurrency, c.ConcurrencyPerKey = pick(d, 0, 0, 10), pick(d, 0, 0, 0, 1, 3), d.IntN(3)
 		if d.oneIn(3) {
 			c.Rate = drawRate(d)

@@ -113,10 +113,10 @@ func (m *model) checkPredecessors(x *task) {
 func (m *model) holdsClaim(a *attempt) bool {
 	cause, q := context.Cause(a.ctx), a.task.queue
 	switch {
-	case a.worker.kind == reserved || a.worker.kind == viaAPI:
-		return cause == nil && a.task.cancelled.IsZero()
 	case cause == nil:
 		return true
+	case a.worker.kind == reserved || a.worker.kind == viaAPI:
+		return m.faults == 0 && errors.Is(cause, workqueue.ErrCancelled) && time.Since(a.began) < min(timeout, lease)
 	case m.faults > 0 || !errors.Is(cause, workqueue.ErrTimeout) && !errors.Is(cause, workqueue.ErrCancelled):
 		return false
 	}
