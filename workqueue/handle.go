@@ -12,14 +12,19 @@ import (
 // run makes a typed handler one that runs jobs. If timed is false, h applies the Timeout itself.
 func (q *Queue[T]) run(h Handler[T], timed bool) func(ctx context.Context, j *executor.Job) *executor.Outcome {
 	return func(ctx context.Context, j *executor.Job) *executor.Outcome {
-		// The cause tells the handler why, and Classify whose fault it was.
+		var t *Task[T]
 		if timeout := j.EffectiveLimits(&q.executor.Options).Timeout; timed && timeout > 0 {
-			limited, cancel := context.WithTimeoutCause(ctx, timeout, ErrTimeout)
-			defer cancel()
-			ctx = limited
-			defer q.executor.WatchTimeout(ctx, j, timeout)()
+			both := new(struct { // in one allocation
+				task Task[T]
+				ctx  executor.Timed
+			})
+			both.ctx.Start(ctx, q.executor, j, timeout)
+			defer both.ctx.Stop()
+			t, ctx = &both.task, &both.ctx
+		} else {
+			t = new(Task[T])
 		}
-		t := q.newTask(j)
+		q.describe(t, j)
 		returned := false
 		var observed executor.Observation
 		defer func() {
@@ -30,7 +35,7 @@ func (q *Queue[T]) run(h Handler[T], timed bool) func(ctx context.Context, j *ex
 				q.executor.Source.End(j, q.executor.Fail(ctx, j, t.checkpoint, executor.ErrGoexit))
 			}
 		}()
-		if err := decodePayload(j.Payload, &t.Payload); err != nil {
+		if err := q.decodePayload(j.Payload, &t.Payload); err != nil {
 			v := q.executor.DeclineInPool(ctx, reflect.TypeFor[T](), j, err)
 			returned = true
 			return v
@@ -52,11 +57,12 @@ func (q *Queue[T]) run(h Handler[T], timed bool) func(ctx context.Context, j *ex
 	}
 }
 
-func (q *Queue[T]) newTask(j *executor.Job) *Task[T] {
-	t := &Task[T]{
-		ID: j.ID, Attempt: int(j.Attempt), OrderKey: j.OrderKey,
-		Stolen: j.Owner.Stolen(), Submitted: time.Unix(0, j.Submitted), job: j, checkpoint: j.Checkpoint,
-	}
+func (q *Queue[T]) newTask(j *executor.Job) *Task[T] { return q.describe(new(Task[T]), j) }
+
+// describe fills a new task from its job, all but the payload.
+func (q *Queue[T]) describe(t *Task[T], j *executor.Job) *Task[T] {
+	t.ID, t.Attempt, t.OrderKey, t.Stolen = j.ID, int(j.Attempt), j.OrderKey, j.Owner.Stolen()
+	t.Submitted, t.job, t.checkpoint = time.Unix(0, j.Submitted), j, j.Checkpoint
 	if q.cfg.Mode == Durable {
 		t.Claim = lock.Token(j.Claim)
 	}

@@ -24,7 +24,10 @@ func checkType(what string, t reflect.Type) error {
 }
 
 // encodePayload encodes a payload of a type that Open has checked.
-func encodePayload[T any](payload T) ([]byte, error) {
+func (q *Queue[T]) encodePayload(payload T) ([]byte, error) {
+	if b, ok := q.flat.Marshal(reflect.ValueOf(&payload).Elem()); ok {
+		return b, nil
+	}
 	if raw, ok := any(&payload).(*[]byte); ok {
 		if b, ok := wire.MarshalBytes(*raw); ok {
 			return b, nil
@@ -33,7 +36,10 @@ func encodePayload[T any](payload T) ([]byte, error) {
 	return encodeChecked("payload", new(payload), check.MaxPayload) // a copy, so that only this path allocates one
 }
 
-func decodePayload[T any](b []byte, into *T) error {
+func (q *Queue[T]) decodePayload(b []byte, into *T) error {
+	if q.flat.Unmarshal(b, reflect.ValueOf(into).Elem()) {
+		return nil
+	}
 	if raw, ok := any(into).(*[]byte); ok {
 		if *raw, ok = wire.UnmarshalBytes(b); ok {
 			return nil

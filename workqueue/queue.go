@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -34,6 +35,7 @@ type Queue[T any] struct {
 	cfg      Config
 	engine   *Engine
 	executor *executor.Executor
+	flat     *wire.Flat // nil unless T is flat
 }
 
 // Open returns a handle on a queue; it asks nobody. Queues are not created: the
@@ -69,6 +71,7 @@ func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 	if err == nil {
 		// Not ours: the first Open of the name has decided for the whole node.
 		q.cfg, q.executor = opened.cfg, opened.executor
+		q.flat = wire.FlatOf(reflect.TypeFor[T]())
 	}
 	return err
 }
@@ -204,7 +207,7 @@ func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error)
 	}
 	if err = cmp.Or(s.check(q.cfg.Mode), s.applyExpiry()); err == nil {
 		s.warnIfShort(q.engine.env.Hooks)
-		s.Payload, err = encodePayload(payload)
+		s.Payload, err = q.encodePayload(payload)
 	}
 	return s, err
 }

@@ -102,7 +102,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	}
 	select {
 	case r := <-got:
-		if err := decodePayload(r.job.Payload, &r.Payload); err != nil {
+		if err := q.decodePayload(r.job.Payload, &r.Payload); err != nil {
 			_ = r.settle(ctx, "hand back", q.executor.Decline(reflect.TypeFor[T](), r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
 			return nil, q.failed("reserve from", err)
 		}

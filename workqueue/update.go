@@ -18,7 +18,7 @@ import (
 // if a worker has claimed the task, [ErrNotFound] if it is unknown or finished, or one of [Queue.Submit].
 // [Debounce] replaces or submits in one step. Durable queues only; it needs cluster version 3.
 func (q *Queue[T]) Replace(ctx context.Context, id TaskID, payload T) error {
-	encoded, err := encodePayload(payload)
+	encoded, err := q.encodePayload(payload)
 	if err != nil {
 		return q.failed("replace a task of", err)
 	}

@@ -39,33 +39,29 @@ func (h *hang) jobs() []*Job {
 	return []*Job{h.job}
 }
 
-// WatchTimeout watches a handler whose ctx ends after timeout. If it hangs, a durable attempt is
-// given up, because the node would renew the claim for ever, unless a concurrency limit of one is in
-// force. back is called when the handler returns.
-func (x *Executor) WatchTimeout(ctx context.Context, j *Job, timeout time.Duration) (back func()) {
-	running, returned := context.WithCancel(context.Background())
-	watched := make(chan struct{})
-	late := time.AfterFunc(timeout, func() {
-		defer close(watched)
-		// The Lease begins when the handler can know that its time is over. Where the process stood
-		// still, one timer for both would accuse every handler before it has run again.
-		<-ctx.Done()
-		select {
-		case <-running.Done():
-			return
-		case <-time.After(x.Options.Lease):
-		}
-		chosen := func(_ *worker, current *Job) bool { return current == j }
-		x.markHung(false, chosen)
-		if x.Options.Durable && x.holdOnlySlot(running, j) {
-			x.markHung(true, chosen)
-			x.giveUp(ctx, j)
-		}
-	})
-	return func() {
-		if returned(); !late.Stop() {
-			<-watched
-		}
+// watchOverdue watches a handler whose timeout has just passed, until returned is closed. If it hangs,
+// a durable attempt is given up, because the node would renew the claim for ever, unless a concurrency
+// limit of one is in force.
+func (x *Executor) watchOverdue(ctx context.Context, j *Job, returned <-chan struct{}) {
+	// The Lease begins when the handler can know that its time is over. Where the process stood
+	// still, one timer for both would accuse every handler before it has run again.
+	<-ctx.Done()
+	select {
+	case <-returned:
+		return
+	case <-time.After(x.Options.Lease):
+	}
+	running, stop := context.WithCancel(context.Background())
+	defer stop()
+	go func() {
+		<-returned
+		stop()
+	}()
+	chosen := func(_ *worker, current *Job) bool { return current == j }
+	x.markHung(false, chosen)
+	if x.Options.Durable && x.holdOnlySlot(running, j) {
+		x.markHung(true, chosen)
+		x.giveUp(ctx, j)
 	}
 }
 

@@ -3,7 +3,6 @@ package executor
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -14,21 +13,9 @@ import (
 // It is the pool's until somebody looks whether it has ended, or ends it: short handlers never
 // look, and a context of its own would cost as much as the rest of their task.
 type leash struct {
+	lazyContext
 	pool *pool // and not its ctx, which takes twice the room in every task
-	own  atomic.Pointer[ownCtx]
 }
-
-type ownCtx struct {
-	context.Context
-	cancel context.CancelCauseFunc
-}
-
-// over is the own ctx of attempts that have ended and never needed one.
-var over = func() *ownCtx {
-	ctx, cancel := context.WithCancelCause(context.Background())
-	cancel(nil)
-	return &ownCtx{ctx, cancel}
-}()
 
 // ctx returns the ctx of its own, made by whoever needs it first: the handler, or somebody who
 // cancels the task at the same time.
@@ -36,11 +23,7 @@ func (l *leash) ctx() *ownCtx {
 	if c := l.own.Load(); c != nil {
 		return c
 	}
-	ctx, cancel := context.WithCancelCause(l.pool.ctx)
-	if !l.own.CompareAndSwap(nil, &ownCtx{ctx, cancel}) {
-		cancel(nil) // somebody was quicker
-	}
-	return l.own.Load()
+	return l.adopt(context.WithCancelCause(l.pool.ctx))
 }
 
 // Deadline is the pool's.
@@ -50,29 +33,10 @@ func (l *leash) Deadline() (time.Time, bool) { return l.pool.ctx.Deadline() }
 func (l *leash) Done() <-chan struct{} { return l.ctx().Done() }
 
 // Err does not need one.
-func (l *leash) Err() error {
-	if c := l.own.Load(); c != nil {
-		return c.Err()
-	}
-	return l.pool.ctx.Err()
-}
+func (l *leash) Err() error { return l.err(l.pool.ctx) }
 
-// Value asks its own ctx first, which is where [context.Cause] finds the cause.
-func (l *leash) Value(key any) any {
-	if c := l.own.Load(); c != nil {
-		if v := c.Value(key); v != nil {
-			return v
-		}
-	}
-	return l.pool.ctx.Value(key) // of an attempt that is over: values outlive it
-}
-
-// end ends the ctx when the handler has returned.
-func (l *leash) end() {
-	if !l.own.CompareAndSwap(nil, over) {
-		l.own.Load().cancel(nil)
-	}
-}
+// Value returns the values of the pool's ctx.
+func (l *leash) Value(key any) any { return l.value(l.pool.ctx, key) }
 
 const leashes = 127 // made at once: 2 KiB with the header of the allocation
 
