@@ -2,6 +2,7 @@ package clients
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,10 +39,10 @@ func TestTheManualsUsesOfTheClientsWorkInFiveLinesEach(t *testing.T) {
 func TestTheManualsCommandsWork(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t)
-	blocks := snippets(t, "sh", a)
-	require.Len(t, blocks, 2, "the first starts the agent")
-	require.Equal(t, 2, strings.Count(blocks[1], a.API))
-	require.Regexp(t, `(?s)"id":.*"value": "1"`, run(t, "sh", "-ec", blocks[1]))
+	blocks := slices.DeleteFunc(snippets(t, "sh", a), func(block string) bool { return !strings.Contains(block, a.API) })
+	require.Len(t, blocks, 1, "the blocks that call an agent")
+	require.Equal(t, 2, strings.Count(blocks[0], a.API))
+	require.Regexp(t, `(?s)"id":.*"value": "1"`, run(t, "sh", "-ec", blocks[0]))
 	require.Contains(t, run(t, "curl", "-s", "-d", "{}", a.url("Get")), "Content-Type: application/json")
 	require.Contains(t, run(t, "grpcurl", "-v", "-plaintext", "-d", `{"key":"k"}`, a.API, "clatter.v1.Clatter/Get"), "clatter-outcome: not-applied")
 }
