@@ -107,7 +107,7 @@ func TestATypeWithAnEncodingOfItsOwnIsNotFlat(t *testing.T) {
 			A int `msgpack:",omitempty"`
 		}{},
 		struct {
-			_msgpack struct{} `msgpack:",as_array"` //nolint:unused // msgpack reads its tag
+			_msgpack struct{} `msgpack:",as_array"`
 			A        int
 		}{},
 		struct{ A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P int }{},

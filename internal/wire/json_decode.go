@@ -14,8 +14,8 @@ import (
 )
 
 // unmarshalText decodes a payload in text form. Whatever encoding/json reads without an unknown key
-// has the value that it gives. The rest may be a Go payload as JSON programs get it, with Go names,
-// msgpack tags and tagged values, so those are accepted too. Errors quote no values.
+// has the value that it gives, except as json_notation.go says. The rest may be a Go payload as JSON
+// programs get it, with Go names, msgpack tags and tagged values. Errors quote no values.
 func unmarshalText(doc []byte, v any) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // the type's methods are the user's
@@ -26,7 +26,7 @@ func unmarshalText(doc []byte, v any) (err error) {
 	if into.Kind() != reflect.Pointer || into.IsNil() {
 		return fmt.Errorf("decode %T: %w: it is not a pointer to a value", v, ErrMalformed)
 	}
-	if err := readText(doc, into.Elem()); err != nil {
+	if err := readText(doc, into.Elem(), false); err != nil {
 		return fmt.Errorf("decode %T: %w", v, err)
 	}
 	return nil
@@ -72,8 +72,9 @@ func tryJSON(doc []byte, v reflect.Value) error {
 	return strictJSON(doc, v.Addr().Interface()) // which keeps what doc does not mention
 }
 
-// readText decodes doc into v. If encoding/json refuses it, each part gets its own try.
-func readText(doc []byte, v reflect.Value) error {
+// readText decodes doc into v. If encoding/json refuses it, each part gets its own try. With
+// base64, which a json tag implies, a string for a []byte is base64 rather than the bytes themselves.
+func readText(doc []byte, v reflect.Value, base64 bool) error {
 	t := v.Type()
 	if takesTextForm(t) {
 		return Unmarshal(textForm(plainText, doc), v.Addr().Interface())
@@ -85,28 +86,45 @@ func readText(doc []byte, v reflect.Value) error {
 		if v.IsNil() {
 			v.Set(reflect.New(t.Elem()))
 		}
-		return readText(doc, v.Elem())
+		return readText(doc, v.Elem(), base64)
 	}
-	if ownsMsgpack && !ownsJSON && t.Kind() == reflect.Slice && readConverted(doc, v) == nil { // such as msgpack.RawMessage
-		return nil
+	ambiguous := hasAmbiguousValues(t)
+	switch {
+	case ownsJSON && !hasGoNames(doc, t):
+	case ownsJSON, ownsMsgpack && t.Kind() == reflect.Slice, // such as msgpack.RawMessage
+		ambiguous && (t.Kind() == reflect.Interface || isBytes(t) && !base64):
+		if readConverted(doc, v) == nil {
+			return nil
+		}
+	}
+	readParts := partsReader(doc, t)
+	if ambiguous && readParts != nil {
+		return readParts(doc, v, base64)
 	}
 	refusal := tryJSON(doc, v)
-	if refusal == nil {
-		return nil
-	}
 	switch tag, _ := tagOf(doc); {
-	case tag != "":
-	case ownsJSON: // its own method has the last word
+	case refusal == nil:
+		return nil
+	case ownsJSON && tag == "" && !isEnumNumber(doc, t, refusal): // its own method has the last word
 		return textMismatch(doc, t, refusal)
-	case way(t, 1) >= 0:
-	case doc[0] == '{' && t.Kind() == reflect.Struct && !endless(t):
-		return readMembers(doc, v)
-	case doc[0] == '{' && t.Kind() == reflect.Map:
-		return readEntries(doc, v)
-	case doc[0] == '[' && (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && t.Elem().Kind() != reflect.Uint8:
-		return readElements(doc, v)
+	case readParts != nil:
+		return readParts(doc, v, base64)
 	}
 	return readConverted(doc, v)
+}
+
+// partsReader returns the function that reads doc into a t part by part, or nil if it must be read as a whole.
+func partsReader(doc []byte, t reflect.Type) func(doc []byte, v reflect.Value, base64 bool) error {
+	switch tag, _ := tagOf(doc); {
+	case tag != "" || way(t, 1) >= 0:
+	case doc[0] == '{' && t.Kind() == reflect.Struct && !endless(t):
+		return readMembers
+	case doc[0] == '{' && t.Kind() == reflect.Map:
+		return readEntries
+	case doc[0] == '[' && (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && t.Elem().Kind() != reflect.Uint8:
+		return readElements
+	}
+	return nil
 }
 
 // readConverted decodes doc as a payload in converted form.
@@ -140,7 +158,7 @@ func textMismatch(doc []byte, t reflect.Type, refusal error) error {
 	return fmt.Errorf("this %s is not a valid %v%s: %w", kind, t, where, ErrMalformed)
 }
 
-func readElements(doc []byte, v reflect.Value) error {
+func readElements(doc []byte, v reflect.Value, base64 bool) error {
 	if n := countItems(doc); v.Kind() == reflect.Slice {
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 	} else if n > v.Len() {
@@ -148,7 +166,7 @@ func readElements(doc []byte, v reflect.Value) error {
 	}
 	i := 0
 	for _, item := range rawjson.Items(doc) {
-		if err := readText(item, v.Index(i)); err != nil {
+		if err := readText(item, v.Index(i), base64); err != nil {
 			return fmt.Errorf("element %d: %w", i, err)
 		}
 		i++
@@ -160,14 +178,14 @@ func member(key, value []byte) []byte {
 	return slices.Concat([]byte{'{'}, key, []byte{':'}, value, []byte{'}'})
 }
 
-func readEntries(doc []byte, v reflect.Value) error {
+func readEntries(doc []byte, v reflect.Value, base64 bool) error {
 	t := v.Type()
 	if v.IsNil() {
 		v.Set(reflect.MakeMap(t))
 	}
 	for key, value := range rawjson.Members(doc) {
 		elem, keys := reflect.New(t.Elem()).Elem(), reflect.New(reflect.MapOf(t.Key(), reflect.TypeFor[bool]()))
-		if err := readText(value, elem); err != nil {
+		if err := readText(value, elem, base64); err != nil {
 			return err
 		}
 		if entry := member(key, []byte("true")); strictJSON(entry, keys.Interface()) != nil { // keys have rules of their own
@@ -182,17 +200,18 @@ func readEntries(doc []byte, v reflect.Value) error {
 	return nil
 }
 
-func readMembers(doc []byte, v reflect.Value) error {
+func readMembers(doc []byte, v reflect.Value, _ bool) error {
 	t := v.Type()
 	for quoted, value := range rawjson.Members(doc) {
-		if one := member(quoted, value); strictJSON(one, reflect.New(t).Interface()) == nil {
+		key := rawjson.Unquote(quoted)
+		f, found := findField(t, key)
+		ambiguous := found && f.Index != nil && hasAmbiguousValues(f.Type)
+		if one := member(quoted, value); !ambiguous && strictJSON(one, reflect.New(t).Interface()) == nil {
 			if strictJSON(one, v.Addr().Interface()) != nil {
 				return textMismatch(doc, t, nil)
 			}
 			continue
 		}
-		key := rawjson.Unquote(quoted)
-		f, found := findField(t, key)
 		switch {
 		case !found:
 			return fmt.Errorf("%w: %v has no field %.64q", ErrMalformed, t, key)
@@ -210,7 +229,7 @@ func readMembers(doc []byte, v reflect.Value) error {
 		if !field.CanSet() { // an embedded struct that is not exported, given as a whole
 			read = readHidden
 		}
-		if err := read(value, field); err != nil {
+		if err := read(value, field, f.Tag.Get("json") != "" && !isCalled(f, key)); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
@@ -218,9 +237,9 @@ func readMembers(doc []byte, v reflect.Value) error {
 }
 
 // readHidden sets the exported fields of a struct that cannot be set as a whole.
-func readHidden(doc []byte, v reflect.Value) error {
+func readHidden(doc []byte, v reflect.Value, base64 bool) error {
 	whole := reflect.New(v.Type()).Elem()
-	err := readText(doc, whole)
+	err := readText(doc, whole, base64)
 	for i := range v.NumField() {
 		if v.Field(i).CanSet() {
 			v.Field(i).Set(whole.Field(i))

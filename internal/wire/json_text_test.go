@@ -38,7 +38,10 @@ func FuzzAnyJSONTextIsSafeToRead(f *testing.F) {
 		if converted, _, err := ConvertJSON(doc); err == nil {
 			require.NoError(t, Check(converted, MaxElements))
 		}
-		var want, got any
+		if json.Unmarshal(doc, new(any)) == nil {
+			require.NoError(t, UnmarshalPayload(textForm(plainText, doc), new(any)))
+		}
+		var want, got map[string][]float64
 		if json.Unmarshal(doc, &want) == nil {
 			require.NoError(t, UnmarshalPayload(textForm(plainText, doc), &got))
 			require.Equal(t, want, got)

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/types/known/structpb"
+
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 )
@@ -38,9 +41,16 @@ func (j JSON[T]) MarshalMsgpack() ([]byte, error) {
 
 // UnmarshalMsgpack decodes Value with encoding/json. Its errors quote no values, which may be secrets.
 func (j *JSON[T]) UnmarshalMsgpack(b []byte) error {
-	d := json.NewDecoder(bytes.NewReader(jsonOf(b)))
-	d.DisallowUnknownFields()
-	err := d.Decode(&j.Value)
+	doc := jsonOf(b)
+	err := j.decode(doc)
+	// Many libraries write a whole float as 2.0, which encoding/json refuses for an integer.
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Value, "number") && !hasLargeNumber(doc) {
+		var value structpb.Value
+		if protojson.Unmarshal(doc, &value) == nil {
+			doc, _ = protojson.Marshal(&value) // what it has read is valid
+			err = j.decode(doc)
+		}
+	}
 	if err == nil || strings.HasPrefix(err.Error(), "json: unknown field") {
 		return err
 	}
@@ -48,4 +58,10 @@ func (j *JSON[T]) UnmarshalMsgpack(b []byte) error {
 		return fmt.Errorf("json: the value at %q is not a valid %v", "."+wrong.Field, wrong.Type)
 	}
 	return fmt.Errorf("json: a value is not valid for its type (%T)", err)
+}
+
+func (j *JSON[T]) decode(doc []byte) error {
+	d := json.NewDecoder(bytes.NewReader(doc))
+	d.DisallowUnknownFields()
+	return d.Decode(&j.Value)
 }

@@ -1,0 +1,74 @@
+package wire
+
+import (
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/rawjson"
+)
+
+// A Go payload reaches JSON programs under its Go names, with text as the value of its bytes and with
+// numbers for its enumerations. They may send it back in that notation, which every release reads. The
+// functions here find the places where encoding/json would give it another meaning.
+
+func isBytes(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+}
+
+// hasAmbiguousValues reports whether t has a []byte, for which encoding/json takes a string as base64, or
+// an interface, in which it turns an integer into a float64. It ignores types that decode themselves.
+func hasAmbiguousValues(t reflect.Type, outer ...reflect.Type) bool {
+	if slices.Contains(outer, t) || hasUnmarshalJSON(t) || way(t, 1) >= 0 {
+		return false
+	}
+	switch outer = append(outer, t); t.Kind() {
+	case reflect.Interface:
+		return true
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return isBytes(t) || hasAmbiguousValues(t.Elem(), outer...)
+	case reflect.Struct:
+		for f := range exported(t) {
+			if hasAmbiguousValues(f.Type, outer...) {
+				return true
+			}
+		}
+	default:
+	}
+	return false
+}
+
+// hasGoNames reports whether an object has a key that names a field of t, but not in JSON. An
+// UnmarshalJSON method would drop its value.
+func hasGoNames(doc []byte, t reflect.Type) bool {
+	if doc[0] != '{' || t.Kind() != reflect.Struct || endless(t) {
+		return false
+	}
+	all := fields(t)
+	for quoted := range rawjson.Members(doc) {
+		key := rawjson.Unquote(quoted)
+		if jsonField(all, key) < 0 && slices.ContainsFunc(all, func(f reflect.StructField) bool { return isCalled(f, key) && f.Tag.Get("json") != "-" }) {
+			return true
+		}
+	}
+	return false
+}
+
+// isEnumNumber reports whether the UnmarshalJSON method of t has refused doc because it wants a name
+// instead of a number. Other refusals judge the value, and are final.
+func isEnumNumber(doc []byte, t reflect.Type, refusal error) bool {
+	if !rawjson.IsNumber(doc) {
+		return false
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](refusal); ok && wrong.Type.Kind() == reflect.String {
+		return true
+	}
+	v := reflect.New(t)
+	if readConverted(doc, v.Elem()) != nil {
+		return false
+	}
+	written, err := json.Marshal(v.Interface())
+	return err == nil && strings.HasPrefix(string(written), `"`)
+}

@@ -1,0 +1,70 @@
+package api_test
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/api"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+type colour int
+
+func (c *colour) UnmarshalJSON(b []byte) error {
+	var name string
+	err := json.Unmarshal(b, &name)
+	*c = colour(slices.Index([]string{"red", "green", "blue"}, name))
+	return err
+}
+
+type jobWithDefaults struct {
+	UserID int `json:"user_id"`
+	Tries  int `json:"tries"`
+}
+
+func (j *jobWithDefaults) UnmarshalJSON(b []byte) error {
+	type plain jobWithDefaults
+	*j = jobWithDefaults{Tries: 3}
+	return json.Unmarshal(b, (*plain)(j))
+}
+
+// requireForwarded has an API worker submit a Go payload again, as it was given it.
+func requireForwarded[T any](t *testing.T, n *node.Node, c client, want T) {
+	t.Helper()
+	q, err := workqueue.Open[T](n, "from go", workqueue.Config{})
+	require.NoError(t, err)
+	_, err = q.Submit(t.Context(), want)
+	require.NoError(t, err)
+	doc := c.ok("ReserveTask", `{"session":%q,"queue":"from go"}`, c.session()).get("task.payloadJson")
+	got, err := readAs[T](t, n, c, doc)
+	require.NoError(t, err, doc)
+	require.Equal(t, want, got, doc)
+}
+
+func TestAGoPayloadCanBeSentBackAsItWasReceived(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		requireForwarded(t, n, c, []byte("ping"))
+		requireForwarded(t, n, c, jobWithDefaults{UserID: 7, Tries: 5})
+		requireForwarded(t, n, c, struct{ Colour colour }{2})
+		requireForwarded(t, n, c, map[string]any{"id": uint64(1<<53 + 1), "small": int8(5)})
+		requireForwarded(t, n, c, []struct {
+			Parts map[string][]byte `json:"parts"`
+			At    time.Time
+		}{{map[string][]byte{"text": []byte("abcd"), "binary": {0, 255}}, time.Unix(60, 0)}})
+	})
+}
+
+func TestAWholeFloatIsAnIntegerForWrappedPayloads(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		got, err := readAs[api.JSON[struct{ N int }]](t, n, c, `{"N":2.0}`)
+		require.NoError(t, err)
+		require.Equal(t, 2, got.Value.N)
+		_, err = readAs[api.JSON[struct{ N int }]](t, n, c, `{"N":2.5}`)
+		require.ErrorContains(t, err, "not a valid int")
+	})
+}
