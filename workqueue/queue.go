@@ -1,7 +1,6 @@
 package workqueue
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -273,7 +272,7 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 	if err != nil {
 		err = fmt.Errorf("wait for %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
-	r.Value = bytes.Clone(r.Value) // the source has one for all who wait
+	r.Value = wire.PrefixConverted(r.Value) // a copy: the source has one for all who wait
 	// By an empty one callers know that the task has succeeded, and an error or a reason may be empty.
 	if r.Err == "" && r.State != "done" {
 		r.Err = r.State

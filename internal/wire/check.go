@@ -21,11 +21,19 @@ const (
 // https://github.com/msgpack/msgpack/blob/master/spec.md.
 func Check(b []byte, maxElems int) error {
 	w := walk{rest: b, budget: uint64(max(maxElems, 0))}
+	if err := w.skipValue(); err != nil {
+		return err
+	}
+	return w.end()
+}
+
+// skipValue steps over the next value with all its elements.
+func (w *walk) skipValue() error {
 	w.open[0] = 1
 	for {
 		for w.open[w.depth] == 0 {
 			if w.depth == 0 {
-				return w.end()
+				return nil
 			}
 			w.depth--
 		}

@@ -40,16 +40,36 @@ func hasAmbiguousValues(t reflect.Type, outer ...reflect.Type) bool {
 	return false
 }
 
-// hasGoNames reports whether an object has a key that names a field of t, but not in JSON. An
-// UnmarshalJSON method would drop its value.
-func hasGoNames(doc []byte, t reflect.Type) bool {
-	if doc[0] != '{' || t.Kind() != reflect.Struct || endless(t) {
+// isOnlyGoName reports whether key names a field of t, but not in JSON. An UnmarshalJSON method would
+// drop its value.
+func isOnlyGoName(t reflect.Type, key string) bool {
+	if t.Kind() != reflect.Struct || endless(t) {
 		return false
 	}
 	all := fields(t)
+	return jsonField(all, key) < 0 && slices.ContainsFunc(all, func(f reflect.StructField) bool { return isCalled(f, key) && f.Tag.Get("json") != "-" })
+}
+
+// hasGoNames reports whether doc is an object with such a key.
+func hasGoNames(doc []byte, t reflect.Type) bool {
+	if doc[0] != '{' {
+		return false
+	}
 	for quoted := range rawjson.Members(doc) {
-		key := rawjson.Unquote(quoted)
-		if jsonField(all, key) < 0 && slices.ContainsFunc(all, func(f reflect.StructField) bool { return isCalled(f, key) && f.Tag.Get("json") != "-" }) {
+		if isOnlyGoName(t, rawjson.Unquote(quoted)) {
+			return true
+		}
+	}
+	return false
+}
+
+// convertedHasGoNames is hasGoNames for a checked value in converted form.
+func convertedHasGoNames(b []byte, t reflect.Type) bool {
+	if !isMap(b[0]) {
+		return false
+	}
+	for entry := range slices.Chunk(new(adapter).open(b), 2) {
+		if isOnlyGoName(t, string(content(entry[0]))) {
 			return true
 		}
 	}

@@ -117,3 +117,23 @@ func Converted(b []byte) []byte {
 	}
 	return b
 }
+
+// PrefixConverted returns a copy of a result for callers that give it to a msgpack decoder of their own.
+// Before a text form it puts the converted form, if there is one, which is all that such a decoder reads.
+func PrefixConverted(b []byte) []byte {
+	if converted := Converted(b); !bytes.Equal(converted, b) {
+		return append(converted, b...)
+	}
+	return bytes.Clone(b)
+}
+
+// TrimConverted undoes [PrefixConverted].
+func TrimConverted(b []byte) []byte {
+	w := walk{rest: b, budget: MaxElements}
+	if w.skipValue() == nil {
+		if _, ok := JSONText(w.rest); ok {
+			return w.rest
+		}
+	}
+	return b
+}

@@ -106,7 +106,7 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 	for i := 0; i < MaxDepth && t.Kind() == reflect.Pointer; i++ {
 		t = t.Elem()
 	}
-	if a.methodsFirst && hasUnmarshalJSON(t) && b[0] != msgpcode.Nil && !msgpcode.IsBin(b[0]) && !msgpcode.IsExt(b[0]) {
+	if a.methodsFirst && hasUnmarshalJSON(t) && b[0] != msgpcode.Nil && !msgpcode.IsBin(b[0]) && !msgpcode.IsExt(b[0]) && !convertedHasGoNames(b, t) {
 		if converted, ok := viaJSON(b, t, false); ok {
 			a.out = append(a.out, converted...)
 			return nil

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/workqueue"
@@ -66,5 +68,31 @@ func TestAWholeFloatIsAnIntegerForWrappedPayloads(t *testing.T) {
 		require.Equal(t, 2, got.Value.N)
 		_, err = readAs[api.JSON[struct{ N int }]](t, n, c, `{"N":2.5}`)
 		require.ErrorContains(t, err, "not a valid int")
+	})
+}
+
+func TestAStoredPayloadWithMixedNamesKeepsItsFields(t *testing.T) {
+	converted, _, err := wire.ConvertJSON([]byte(`{"UserID":7,"tries":5}`))
+	require.NoError(t, err)
+	var got jobWithDefaults
+	require.NoError(t, wire.UnmarshalPayload(wire.MarkJSON(converted), &got))
+	require.Equal(t, jobWithDefaults{7, 5}, got)
+}
+
+func TestTheValueOfAResultIsMsgpack(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		id := c.submit("q", "1")
+		task := c.ok("ReserveTask", `{"session":%q,"queue":"q"}`, c.session())
+		c.ok("FinishTask", `{"reservation":%q,"resultJson":%q}`, task.get("task.reservation"), `{"Price": 20}`)
+		q, err := workqueue.Open[int](n, "q", workqueue.Config{})
+		require.NoError(t, err)
+		result, err := q.Wait(t.Context(), workqueue.TaskID(id))
+		require.NoError(t, err)
+		var plain map[string]int
+		require.NoError(t, msgpack.Unmarshal(result.Value, &plain))
+		require.Equal(t, map[string]int{"Price": 20}, plain)
+		var typed struct{ Price cents }
+		require.NoError(t, result.Into(&typed))
+		require.EqualValues(t, 2000, typed.Price)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/wire"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -66,5 +67,5 @@ func (h *Handler) waitTask(ctx context.Context, c *caller, req *pb.WaitTaskReque
 			return nil
 		})
 	})
-	return &pb.TaskResult{State: r.State, ResultJson: string(jsonOf(r.Value)), Error: validText(r.Err), Attempts: uint32(r.Attempts)}, err
+	return &pb.TaskResult{State: r.State, ResultJson: string(jsonOf(wire.TrimConverted(r.Value))), Error: validText(r.Err), Attempts: uint32(r.Attempts)}, err
 }

@@ -19,7 +19,7 @@ type TaskID string
 // Result is the end of a task.
 type Result struct {
 	State    string // done, dead, discarded or cancelled
-	Value    []byte // msgpack of what the handler set
+	Value    []byte // msgpack of what the handler set; after that of an API worker follows its JSON text, for Into
 	Err      string // "" when done
 	Attempts int    // attempts started
 	Node     string // that ran the last one
@@ -36,7 +36,7 @@ func (r Result) Into(v any) error {
 	case len(r.Value) == 0:
 		return fmt.Errorf("task is %s: its handler set no result", r.State)
 	}
-	return wire.UnmarshalPayload(r.Value, v)
+	return wire.UnmarshalPayload(wire.TrimConverted(r.Value), v)
 }
 
 // Filter names tasks: those that are all of what it says.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -136,7 +137,7 @@ func (in *Inspector) Wait(ctx context.Context, queue, id string) (Task, error) {
 	}
 	t, err := in.Task(ctx, queue, id)
 	if errors.Is(err, workqueue.ErrNotFound) { // a short retention has passed
-		return Task{ID: id, Queue: queue, State: r.State, Attempts: r.Attempts, Node: r.Node, Err: r.Err, Result: ToJSON(r.Value)}, nil
+		return Task{ID: id, Queue: queue, State: r.State, Attempts: r.Attempts, Node: r.Node, Err: r.Err, Result: ToJSON(wire.TrimConverted(r.Value))}, nil
 	}
 	return t, err
 }
