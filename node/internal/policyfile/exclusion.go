@@ -22,11 +22,18 @@ func (r *Role) refuseExclusions() error {
 		}
 	}
 	for _, g := range r.grants {
-		if g.names.negated() && slices.ContainsFunc(r.grants, func(other Grant) bool { return g.names.seemsToNarrow(other.names) }) {
+		if g.names.negated() && slices.ContainsFunc(r.grants, g.seemsToNarrow) {
 			return refuse(g.Line, g.names)
 		}
 	}
 	return nil
+}
+
+// seemsToNarrow reports whether g reads as an exception from wider, which is about the same kind of names.
+// Real names begin with "-" or "^" too often to suspect one under another action.
+func (g *Grant) seemsToNarrow(wider Grant) bool {
+	sameKind := g.kind == wider.kind || g.kind == "" || wider.kind == ""
+	return sameKind && g.names.seemsToNarrow(wider.names) && (g.action == wider.action || g.names[0] == '!')
 }
 
 // negated reports whether p begins with a sign that other programs use for exclusions.

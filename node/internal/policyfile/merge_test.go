@@ -56,7 +56,10 @@ func TestAPatternThatLooksLikeAnExclusionIsRefused(t *testing.T) {
 			assert.ErrorContains(t, err, "exclu", line)
 		}
 	}
-	for _, line := range []string{`    read: ['!odd/*', '!other/*', exact]`, `    read: [app/*, -tmp/*] # ! no`, `    read: ['a ! b']`} {
+	for _, line := range []string{
+		`    read: ['!odd/*', '!other/*', exact]`, `    read: [app/*, -tmp/*] # ! no`, `    read: ['a ! b']`,
+		`  bot: {nodes: bot, read: '*', write: '-100123/*'}`, `  bot: {nodes: bot, read: {lock: '*'}, write: {key: '!room/*'}}`,
+	} {
 		_, err := policyfile.Parse(head + line)
 		assert.NoError(t, err, line)
 	}
