@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
-func TestStalledClientsTakeBoundedMemoryForABoundedTime(t *testing.T) {
+func TestStalledClientsAreCutOffAndKeepNobodyOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pipes := ingresstest.Serve(t, once.Handler(nodetest.Single(t), nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(w, r.Body)
@@ -39,18 +39,14 @@ func TestStalledClientsTakeBoundedMemoryForABoundedTime(t *testing.T) {
 			return res.StatusCode
 		}
 		unread := post("unread", large, large)
-		time.Sleep(time.Second)
-		for range 127 {
-			post("stalled", 2*large, large)
+		var stalled net.Conn
+		for range 200 {
+			stalled = post("stalled", 2*large, large)
 		}
 		time.Sleep(time.Second)
-		require.Equal(t, http.StatusOK, status(post("last", large, large)), "a request that was served keeps no slot")
-		post("stalled", 2*large, large)
-		time.Sleep(time.Second)
-		require.Equal(t, http.StatusOK, status(post("small", 100, 100)))
-		require.Equal(t, http.StatusServiceUnavailable, status(post("large", large, large)))
-		time.Sleep(ingress.PieceTime)
 		require.Equal(t, http.StatusOK, status(post("large", large, large)))
+		time.Sleep(ingress.PieceTime)
+		require.Equal(t, http.StatusBadRequest, status(stalled))
 		require.True(t, ingresstest.IsClosed(unread))
 	})
 }

@@ -50,9 +50,8 @@ func passes(status int) bool {
 // is passed on and not kept, and so is an answer of
 // more than 1 MiB: the request is served anew when it comes again.
 //
-// At most 128 bodies of 32 KiB or more are held at a time before next has them. A further one waits
-// for up to 10 s, and then gets 503. Where the server has no ReadTimeout or WriteTimeout, a client
-// has 30 s for each 32 KiB of the body and of the response.
+// Where the server has no ReadTimeout or WriteTimeout, a client has 30 s for each 32 KiB of the body
+// and of the response, so that one which has stalled frees its memory.
 //
 // # Interrupted requests
 //
@@ -71,7 +70,6 @@ func passes(status int) bool {
 // Content-Length counts as interrupted. The response is buffered until next returns, and the
 // connection cannot be hijacked: 501, unless next then writes a response of its own.
 func Handler(c Client, caller func(*http.Request) string, next http.Handler, opts ...Option) http.Handler {
-	slots := make(bodySlots, maxLargeBodies)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c == nil || next == nil {
 			http.Error(w, "once.Handler was made without a client or a handler", http.StatusInternalServerError)
@@ -82,10 +80,15 @@ func Handler(c Client, caller func(*http.Request) string, next http.Handler, opt
 			next.ServeHTTP(w, r)
 			return
 		}
-		body, release, err := slots.read(w, r)
-		defer release()
+		timed, stop := ingress.Body(w, r)
+		body, err := io.ReadAll(http.MaxBytesReader(w, timed, maxRequest))
+		stop()
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+			http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+			return
+		}
 		if err != nil {
-			refuseBody(w, err)
+			http.Error(w, "the request body could not be read", http.StatusBadRequest)
 			return
 		}
 		who := ""
@@ -95,12 +98,11 @@ func Handler(c Client, caller func(*http.Request) string, next http.Handler, opt
 		all := append([]Option{NoWait(), Input(fmt.Appendf(nil, "%s %q %s", r.Method, r.URL, body))}, opts...)
 		late := false // the context ended before next returned
 		a, _, err := Do(r.Context(), c, requestKey(who, name), func(ctx context.Context, _ lock.Token) (answer, error) {
-			release()
 			a, err := serve(ctx, next, r, body)
 			late = ended(ctx)
 			return a, err
 		}, all...)
-		if release(); a.Status == 0 {
+		if a.Status == 0 {
 			refuse(w, err)
 			return
 		}
