@@ -1,5 +1,6 @@
 // A client of clatter's API for Node.js 20 or newer. Copy this file; docs/api.md is the manual.
 import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import http from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -128,6 +129,7 @@ export class Client {
   constructor(agents, options = {}) {
     this.#transport = new Transport(agents, options);
     this.#ttlMs = options.ttlMs ?? 0; // of sessions; 0 is the agent's default
+    setMaxListeners(0, this.#closed.signal); // each concurrent call adds one
   }
 
   /** Ends waits and watches, and tells holders to stop. Running tasks may finish. */
@@ -141,6 +143,15 @@ export class Client {
    * @param {string} method @param {Message} fields
    */
   async call(method, fields) {
+    while (method === 'WaitTask' && fields.waitMs === undefined) {
+      if (this.#closed.signal.aborted) throw new Stopped('closing');
+      try {
+        // In steps, which show that the agent lives.
+        return (await this.#transport.repeat(method, { ...fields, waitMs: 10_000 })).answer;
+      } catch (error) {
+        if (!failedWith(error, ['timeout'])) await this.#recover(error);
+      }
+    }
     return (await this.#transport.repeat(method, fields)).answer;
   }
 
@@ -269,9 +280,12 @@ export class Client {
     return session;
   }
 
-  /** Swallows the errors that a new session or connection may cure. @param {unknown} error */
+  /**
+   * Swallows the errors that a new session or connection may cure, or room in a full cluster.
+   * @param {unknown} error
+   */
   async #recover(error) {
-    if (!failedWith(error, [...TRANSIENT, ...GONE])) throw error;
+    if (!failedWith(error, [...TRANSIENT, ...GONE, 'full'])) throw error;
     if (!this.#closed.signal.aborted) this.#transport.log('starting again', String(error));
     await pause(100 + 400 * Math.random(), this.#closed.signal);
   }

@@ -129,6 +129,11 @@ class Client:
 
     def call(self, method: str, **fields: Any) -> Message:
         """Make a call that needs no session. It is repeated for up to 30 s, and takes effect once."""
+        while method == "WaitTask" and "waitMs" not in fields:  # in steps, which show that the agent lives
+            if self._closed:
+                raise Stopped("closing")
+            with _retrying(quiet="timeout"):
+                return self.call(method, **fields, waitMs=10_000)
         return self._transport.repeat(method, fields)[1]
 
     def submit(self, queue: str, payload: object, **options: Any) -> str:
@@ -413,15 +418,16 @@ def _refusal(response: HTTPResponse) -> Error:
 
 
 @contextmanager
-def _retrying() -> Iterator[None]:
-    """Swallow the errors that a new session or connection may cure."""
+def _retrying(quiet: str = "") -> Iterator[None]:
+    """Swallow the errors that a new session or connection may cure, or room in a full cluster."""
     try:
         yield
     except Error as error:
-        if error.reason not in _TRANSIENT | _GONE:
+        if error.reason not in _TRANSIENT | _GONE | {"full"}:
             raise
-        log.warning("starting again after: %s", error)
-        time.sleep(random.uniform(0.1, 0.5))
+        if error.reason != quiet:
+            log.warning("starting again after: %s", error)
+            time.sleep(random.uniform(0.1, 0.5))
 
 
 def _attempt(handler: Callable[[Task], object], task: Task) -> Message:

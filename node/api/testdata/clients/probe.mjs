@@ -29,6 +29,7 @@ try {
   if (feature === 'lead') await client.lead(name, awaitStop);
   if (feature === 'work') await client.work(name, handle);
   if (feature === 'submit') console.log(await client.submit(name, new clatter.RawJSON(process.env.PROBE_PAYLOAD)));
+  if (feature === 'result') console.log((await client.call('WaitTask', { queue: name, id: 'd1' })).state);
   if (feature === 'watch') {
     for await (const changes of client.watch(name)) {
       console.log(JSON.stringify(Object.fromEntries(Array.from(changes, ([key, value]) => [key, value?.toString() ?? null]))));

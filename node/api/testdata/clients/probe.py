@@ -47,6 +47,8 @@ try:
             client.work(name, handle)
         case "submit":
             print(client.submit(name, clatter.RawJSON(os.environ["PROBE_PAYLOAD"])))
+        case "result":
+            print(client.call("WaitTask", queue=name, id="d1")["state"])
         case "watch":
             for changes in client.watch(name):
                 print(json.dumps({key: None if value is None else value.decode() for key, value in changes.items()}))

@@ -23,6 +23,7 @@ type exchange struct {
 	method string
 
 	Session, RequestID, AfterRevision string
+	WaitMs                            int
 }
 
 // scriptedAgents returns the URLs of two agents that share a script.
@@ -203,5 +204,36 @@ func TestAWatchReportsWholeTransactionsThroughSilenceAndCompaction(t *testing.T)
 		require.JSONEq(t, `{"a":"v","b":"v"}`, next())
 		require.JSONEq(t, `{"c":"v","a":null}`, next())
 		require.JSONEq(t, `{"b":null,"c":"v"}`, next())
+	})
+}
+
+func TestALeaderWaitsForRoomInAFullCluster(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		var opens atomic.Int32
+		_, next := l.probe(t, "lead", "report", longTTL, scriptedAgents(t, func(x exchange) {
+			switch {
+			case x.method == "OpenSession" && opens.Add(1) < 3:
+				x.refuse("full")
+			case x.method == "OpenSession":
+				x.answer(opened, 1)
+			default:
+				x.answer(granted, "1", 600000)
+			}
+		}))
+		require.Equal(t, "has 1", next())
+	})
+}
+
+func TestAWaitForAResultGoesOnInSteps(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		var waits atomic.Int32
+		_, next := l.probe(t, "result", "jobs", longTTL, scriptedAgents(t, func(x exchange) {
+			if assert.Positive(t, x.WaitMs) && waits.Add(1) < 3 {
+				x.refuse("timeout")
+				return
+			}
+			x.answer(`{"state":"done"}`)
+		}))
+		require.Equal(t, "done", next())
 	})
 }
