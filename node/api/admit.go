@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,12 +16,17 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const (
 	envelopeBytes = 5 // gRPC's flags and length
 	readTimeout   = time.Minute
+
+	// maxWaitingRequest is above the largest valid request of a call that waits: a Campaign in JSON.
+	maxWaitingRequest = 128 << 10
 )
 
 // ownServer marks the contexts of [Handler.Serve]; see inbound.mayWait.
@@ -35,8 +41,8 @@ func (h *Handler) serveWithin(rt *route, c *caller, w http.ResponseWriter, r *ht
 		b = &h.quotas.budgets.urgent
 	}
 	c.answer = b.answers.shareOf(c)
-	defer c.answer.release()
-	in := &inbound{h: h, rt: rt, c: c, r: r, w: out, share: b.requests.shareOf(c), overdraft: b.overdraft.shareOf(c)}
+	defer c.answered()
+	in := &inbound{h: h, rt: rt, c: c, r: r, w: out, share: b.requests.shareOf(c), buffer: b.buffered.shareOf(c), overdraft: b.overdraft.shareOf(c)}
 	defer in.release()
 	err := in.admit()
 	if err == nil {
@@ -65,16 +71,16 @@ type inbound struct {
 	r  *http.Request
 	w  http.ResponseWriter
 
-	share, overdraft *share
+	share, buffer, overdraft *share
 
-	headerBytes int
-	timed       bool // there is a read deadline
-	large       bool // the request is charged, and the caller has been checked for that
-	denied      bool
+	timed  bool // there is a read deadline
+	large  bool // the request is charged, and the caller has been checked for that
+	denied bool
 }
 
 func (in *inbound) release() {
 	in.share.release()
+	in.buffer.release()
 	in.overdraft.release()
 }
 
@@ -88,16 +94,10 @@ func unreadable(err error) error {
 
 // admit replaces the request's body with its message, uncompressed, once that is counted and charged.
 func (in *inbound) admit() error {
-	header := in.r.Header
-	for name, values := range header {
-		for _, v := range values {
-			in.headerBytes += len(name) + len(v) + 32 // as HTTP/2 counts a field
-		}
-	}
 	if in.rt.request == nil { // reflection is a stream of small requests
-		return in.share.demand(in.headerBytes)
+		return nil
 	}
-	kind := strings.ToLower(header.Get("Content-Type"))
+	kind := strings.ToLower(in.r.Header.Get("Content-Type"))
 	read := in.readPlain
 	if strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+") {
 		read = in.readEnvelope
@@ -106,6 +106,7 @@ func (in *inbound) admit() error {
 	if err != nil {
 		return err
 	}
+	in.buffer.try(min(len(message), in.buffer.held))
 	if in.timed { // the call may wait for longer
 		_ = http.NewResponseController(in.w).SetReadDeadline(time.Time{})
 	}
@@ -117,14 +118,19 @@ func (in *inbound) admit() error {
 	if err != nil {
 		return err
 	}
-	if err := in.charge(len(message) + elements*elementBytes); err != nil {
+	size := len(message) + elements*elementBytes
+	if err := in.charge(size); err != nil {
 		return err
 	}
+	in.buffer.release()
 	if len(message) > freeBytes && (len(envelope) == 0 || envelope[0] == 0) {
 		if err := in.decode(message, isJSON); err != nil {
 			return err
 		}
 		message = nil
+	}
+	if in.rt.class == waiting && size <= maxWaitingRequest { // it may wait for days, and the limit on streams bounds these
+		in.release()
 	}
 	if len(envelope) == envelopeBytes {
 		binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
@@ -158,36 +164,76 @@ func requestOf[Req any](c *caller, fromConnect *Req) *Req {
 // inlineFields are the fields of type google.protobuf.Value, by method.
 var inlineFields = map[string]string{"SubmitTask": "payload", "FinishTask": "result"}
 
-// mayWait reports whether the request can wait for memory. On HTTP/2 its unread body must not fill
-// the window of a connection that also carries renewals, which only Serve rules out.
+// mayWait reports whether the request can wait for memory before it is read. On HTTP/2 its unread body
+// must not fill the window of a connection that also carries renewals, which only Serve rules out.
 func (in *inbound) mayWait() bool {
-	return in.headerBytes <= freeBytes && (in.r.ProtoMajor < 2 || in.r.Context().Value(ownServer{}) != nil)
+	return in.r.ProtoMajor < 2 || in.r.Context().Value(ownServer{}) != nil
 }
 
-// charge sets what the request holds beside its header.
+// checkRole refuses a large request of a caller without a role.
+func (in *inbound) checkRole(size int) error {
+	if size <= freeBytes || in.large {
+		return nil
+	}
+	in.large = true
+	if in.rt.class == urgent && in.h.quotas.has(in.c.Name, sessions) { // a caller that has lost its role may still finish its tasks
+		return nil
+	}
+	if denied := access.WithoutRole(in.h.host.Access, in.c.Identity); denied != nil {
+		in.denied = true
+		return denied
+	}
+	return nil
+}
+
+// charge sets what the request holds, and waits for that if necessary.
 func (in *inbound) charge(size int) error {
-	if size += in.headerBytes; size > freeBytes && !in.large {
-		in.large = true
-		// A caller that has lost its role may still finish its tasks.
-		if in.rt.class != urgent || !in.h.quotas.has(in.c.Name, sessions) {
-			if denied := access.WithoutRole(in.h.host.Access, in.c.Identity); denied != nil {
-				in.denied = true
-				return denied
-			}
-		}
+	if err := in.checkRole(size); err != nil {
+		return err
 	}
 	switch held := in.share.held; {
 	case in.share.try(size):
 		return nil
-	case !in.mayWait():
-		return in.share.demand(size)
 	case held <= 2*freeBytes:
-		return in.share.await(in.r.Context(), size)
+		return in.await(in.share, size)
 	case size <= 2*held: // not worth a wait
 		return nil
 	}
 	// The request must keep its share for what it has read, so it cannot wait for others to free theirs.
-	return in.overdraft.await(in.r.Context(), 1)
+	return in.await(in.overdraft, 1)
+}
+
+// await waits for as long as the call would wait for a quorum. Without one, the requests that hold the
+// memory cannot end, so that is the cause to report: a caller may then turn to another node.
+func (in *inbound) await(s *share, size int) error {
+	deadline := time.Now().Add(callTimeout)
+	if timeout, ok := timeoutOf(in.r.Header); ok {
+		deadline = in.c.shortlyBefore(min(timeout, longestWait))
+	}
+	ctx, cancel := context.WithDeadline(in.r.Context(), deadline)
+	defer cancel()
+	if s.try(size) {
+		return nil
+	}
+	if in.rt.class != waiting {
+		// No key has the empty name, so every role may read it.
+		if _, err := in.h.keeper.Query(ctx, &command.Query{Kind: command.QueryKey}); errors.Is(err, consensus.ErrNoQuorum) {
+			return err
+		}
+	}
+	return s.await(ctx, size)
+}
+
+var grpcUnits = map[byte]string{'H': "h", 'M': "m", 'S': "s", 'm': "ms", 'u': "us", 'n': "ns"}
+
+// timeoutOf returns the timeout that a request states. Connect refuses a malformed one later.
+func timeoutOf(header http.Header) (time.Duration, bool) {
+	text := header.Get("Connect-Timeout-Ms") + "ms"
+	if v := header.Get("Grpc-Timeout"); v != "" {
+		text = v[:len(v)-1] + grpcUnits[v[len(v)-1]]
+	}
+	timeout, err := time.ParseDuration(text)
+	return timeout, err == nil
 }
 
 // read reads size bytes, or up to the end if size is negative.
@@ -216,7 +262,12 @@ func (in *inbound) read(size int64) ([]byte, error) {
 
 // prepare charges size bytes that have yet to arrive, and limits how long they may take.
 func (in *inbound) prepare(size int) error {
-	err := in.charge(size)
+	err := in.checkRole(size)
+	if err == nil && in.mayWait() {
+		err = in.charge(size)
+	} else if err == nil {
+		err = in.buffer.demand(size)
+	}
 	if err == nil && size > freeBytes {
 		in.timed = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(readTimeout)) == nil
 	}
@@ -226,7 +277,7 @@ func (in *inbound) prepare(size int) error {
 // readToEnd reads a body of unknown length. If it may wait, it claims the maximum at once, because
 // what it has read is not charged while it waits.
 func (in *inbound) readToEnd() (message []byte, err error) {
-	for limit := freeBytes / 2; ; {
+	for limit := freeBytes; ; {
 		if err := in.prepare(limit); err != nil {
 			return nil, err
 		}
@@ -242,7 +293,7 @@ func (in *inbound) readToEnd() (message []byte, err error) {
 		case in.mayWait():
 			limit = maxMessage
 		default:
-			limit = min(4*limit, maxMessage)
+			limit = min(2*limit, maxMessage)
 		}
 	}
 }

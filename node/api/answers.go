@@ -76,8 +76,27 @@ func sizeOf(res any) int {
 	return size
 }
 
+// deliver exempts the answer from the budget, because the task's lease would run while it waits. That
+// costs one more copy of each reserved task, since a repeat beside that answer is charged.
+func (c *caller) deliver(r *reservation) {
+	if r.delivering.CompareAndSwap(false, true) {
+		c.delivery = &r.delivering
+	}
+}
+
+// answered releases what the answer has held.
+func (c *caller) answered() {
+	c.answer.release()
+	if c.delivery != nil {
+		c.delivery.Store(false)
+	}
+}
+
 // chargeAnswer waits until the caller's budget has capacity for encoding and writing an answer.
 func (c *caller) chargeAnswer(ctx context.Context, res any) error {
+	if c.delivery != nil {
+		return nil
+	}
 	err := c.answer.await(ctx, sizeOf(res))
 	if _, reserved := res.(*pb.ReserveTaskResponse); reserved && err != nil {
 		return fmt.Errorf("%w: the session has a task: %w", consensus.ErrUnknown, err)
@@ -100,33 +119,18 @@ func sendWithin[Res any](ctx context.Context, h *Handler, c *caller, res *Res, s
 	return nil
 }
 
-// The weights of reads are their largest sizes in MiB.
-const (
-	keyRead  = 1
-	pageRead = 2
-)
-
 // readWithin charges s for the result of a read whose size nobody knows beforehand. If s cannot grow
-// at once, the result is dropped, and read again when it can.
-func readWithin[Res any](ctx context.Context, h *Handler, c *caller, s *share, weight int, read func() (res Res, size int, err error)) (none Res, _ error) {
-	turn, alone := h.quotas.budgets.reads.shareOf(c), h.quotas.budgets.lastRead.shareOf(c)
+// at once, the result is dropped, and read again when it can. The first attempt holds nothing, so
+// reads that wait for the cluster do not hold each other up. A read may also return only a size.
+func readWithin[Res any](ctx context.Context, s *share, read func() (res *Res, size int, err error)) (*Res, error) {
 	for {
-		err := turn.await(ctx, weight)
-		if err == nil && s.contended() {
-			turn.release()
-			err = alone.await(ctx, 1)
-		}
-		if err != nil {
-			return none, err
-		}
 		res, size, err := read()
-		fits := err != nil || s.try(size)
-		turn.release()
-		if alone.release(); fits {
+		// A result that has grown a little since its wait is not worth another one.
+		if err != nil || res != nil && (s.try(size) || size <= s.held+s.held/4) {
 			return res, err
 		}
 		if err := s.await(ctx, size); err != nil {
-			return none, err
+			return nil, err
 		}
 	}
 }

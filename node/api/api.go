@@ -58,8 +58,7 @@ type Config struct {
 	// back have MaxRequests of their own. MaxStreams also limits the different services that it looks up
 	// in a minute. The defaults are 256, 1024 and 1024.
 	//
-	// Above the defaults, the caller's memory for messages grows with MaxRequests and MaxStreams, and
-	// the holds and queues of all its sessions with MaxSessions.
+	// Above the defaults, the caller's memory for messages grows with MaxRequests and MaxStreams.
 	MaxRequests, MaxStreams, MaxSessions int
 }
 

@@ -18,6 +18,9 @@ const (
 
 	// fullCallers is how many callers can use their whole budgets at the same time.
 	fullCallers = 4
+
+	// longestWait is above writeTimeout, so that a claim outlasts a holder that does not read.
+	longestWait = writeTimeout * 3 / 2
 )
 
 // budgets bound the memory of the messages in flight. They are separate so that a caller's unread
@@ -27,45 +30,52 @@ type budgets struct {
 
 	changes   budget // messages of streams
 	snapshots budget // the keys that watches begin with
-
-	// These count reads, whose size is known only afterwards. A caller that already waits for memory
-	// has one at a time, since most of what it reads will be dropped.
-	reads, lastRead budget
+	starts    budget // counts watches that read their keys while others wait for snapshots
 }
 
 type callBudgets struct {
 	requests, answers budget
+	buffered          budget // bodies that are read before they wait for requests; see inbound.mayWait
 	overdraft         budget // counts requests that have outgrown their shares while they were read
 }
 
-// init scales the budgets with limits that are above their defaults.
-func (b *budgets) init(requests, streams int) {
+// init scales the budgets with limits that are above their defaults. A stream does not fail for lack of
+// memory: overdue is called when it has waited for long.
+func (b *budgets) init(requests, streams int, overdue func(*caller, error)) {
 	requests, streams = min(max(requests, 256), 1<<13), min(max(streams, 1024), 1<<15) // sums must fit 32 bits
-	b.ordinary.requests.init("requests", requests*32<<10, callTimeout/2)
-	b.ordinary.answers.init("answers", requests*16<<10, callTimeout)
-	b.urgent.requests.init("results", requests*8<<10, callTimeout/2)
-	b.urgent.answers.init("renewals", requests*8<<10, callTimeout/2)
-	b.changes.init("changes", streams*4<<10, writeTimeout*3/2)
-	b.snapshots.init("snapshots", streams*4<<10, writeTimeout*3/2)
-	b.reads, b.lastRead = budget{each: requests / 16}, budget{each: 1}
+	b.ordinary.requests.init("requests", requests*32<<10)
+	b.ordinary.answers.init("answers", requests*16<<10)
+	b.ordinary.buffered.init("buffered_requests", min(requests, 1<<10)*384<<10) // the cluster takes 64 MiB at a time
+	b.urgent.requests.init("results", requests*8<<10)
+	b.urgent.answers.init("renewals", requests*8<<10)
+	b.urgent.buffered.init("buffered_results", min(requests, 1<<11)*128<<10)
+	b.changes.init("changes", streams*4<<10)
+	b.snapshots.init("snapshots", streams*8<<10)
+	b.starts = budget{name: b.snapshots.name, each: 2, most: 1, overdue: overdue}
+	b.changes.overdue, b.snapshots.overdue, b.snapshots.unordered = overdue, overdue, true
 	for _, calls := range []*callBudgets{&b.ordinary, &b.urgent} {
-		calls.requests.maxWaiting = requests // over HTTP/2, each has a buffer
-		calls.overdraft = budget{name: calls.requests.name, each: 1, patience: callTimeout / 2}
+		calls.requests.most = calls.requests.each // a request can decode to several budgets, so it goes alone
+		calls.overdraft = budget{name: calls.requests.name, each: 1, most: 1}
 	}
-	b.urgent.requests.all, b.urgent.answers.all = 0, 0 // no caller waits for another here
+	b.urgent.requests.all, b.urgent.answers.all, b.urgent.buffered.all = 0, 0, 0 // no caller waits for another here
 }
 
 func (b *budgets) ofBytes() []*budget {
-	return []*budget{&b.ordinary.requests, &b.ordinary.answers, &b.urgent.requests, &b.urgent.answers, &b.changes, &b.snapshots}
+	return []*budget{
+		&b.ordinary.requests, &b.ordinary.answers, &b.ordinary.buffered,
+		&b.urgent.requests, &b.urgent.answers, &b.urgent.buffered, &b.changes, &b.snapshots,
+	}
 }
 
-// budget shares out bytes. A caller's claims are served in order.
+// budget shares out bytes.
 type budget struct {
-	name       string
-	each, all  int           // for one caller, and for all unless it is 0
-	free       int           // see freeBytes
-	patience   time.Duration // how long a claim waits, unless it is 0
-	maxWaiting int           // claims of one caller, unless it is 0
+	name      string
+	each, all int  // for one caller, and for all unless it is 0
+	most      int  // the largest charge
+	free      int  // see freeBytes
+	unordered bool // a claim that fits passes earlier ones of its caller
+
+	overdue func(*caller, error) // if it is set, a claim waits beyond longestWait
 
 	mu      sync.Mutex
 	used    map[string]int // only callers that have something
@@ -80,16 +90,17 @@ type claim struct {
 	granted chan struct{}
 }
 
-func (b *budget) init(name string, each int, patience time.Duration) {
-	b.name, b.each, b.all, b.free, b.patience = name, each, fullCallers*each, freeBytes, patience
+// init leaves almost half of the budget to smaller messages beside a very large one, which may be read slowly.
+func (b *budget) init(name string, each int) {
+	b.name, b.each, b.all, b.most, b.free = name, each, fullCallers*each, each/2+1, freeBytes
 }
 
-// cost returns the charge for size. Something larger than the budget takes all of it, and so goes alone.
+// cost returns the charge for size. Two messages above b.most do not fit together, and so go one at a time.
 func (b *budget) cost(size int) int {
 	if size <= b.free {
 		return 0
 	}
-	return min(size, b.each)
+	return min(size, b.most)
 }
 
 // fits, add and refusal need b.mu.
@@ -127,7 +138,7 @@ func (b *budget) serveWaiting() {
 	blocked := map[string]bool{}
 	b.waiting = slices.DeleteFunc(b.waiting, func(c *claim) bool {
 		if blocked[c.caller] || !b.fits(c.caller, c.n) {
-			blocked[c.caller] = true
+			blocked[c.caller] = !b.unordered
 			return false
 		}
 		b.add(c.caller, c.n)
@@ -146,11 +157,11 @@ func (b *budget) inUse() int {
 // share is what one call has of a budget. It is not safe for concurrent use.
 type share struct {
 	budget *budget
-	caller string
+	caller *caller
 	held   int
 }
 
-func (b *budget) shareOf(c *caller) *share { return &share{budget: b, caller: c.Name} }
+func (b *budget) shareOf(c *caller) *share { return &share{budget: b, caller: c} }
 
 // try changes the share to size, unless that would have to wait. Shrinking always succeeds.
 func (s *share) try(size int) bool {
@@ -161,10 +172,10 @@ func (s *share) try(size int) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if more > 0 && (b.queued[s.caller] > 0 || !b.fits(s.caller, more)) {
+	if more > 0 && (b.queued[s.caller.Name] > 0 && !b.unordered || !b.fits(s.caller.Name, more)) {
 		return false
 	}
-	b.add(s.caller, more)
+	b.add(s.caller.Name, more)
 	if s.held += more; more < 0 {
 		b.serveWaiting()
 	}
@@ -175,7 +186,7 @@ func (s *share) try(size int) bool {
 func (s *share) contended() bool {
 	s.budget.mu.Lock()
 	defer s.budget.mu.Unlock()
-	return s.held == 0 && s.budget.queued[s.caller] > 0
+	return s.held == 0 && s.budget.queued[s.caller.Name] > 0
 }
 
 func (s *share) release() { s.try(0) }
@@ -185,9 +196,13 @@ func (s *share) demand(size int) error {
 	if s.try(size) {
 		return nil
 	}
+	return s.refusal()
+}
+
+func (s *share) refusal() error {
 	s.budget.mu.Lock()
 	defer s.budget.mu.Unlock()
-	return s.budget.refusal(s.caller)
+	return s.budget.refusal(s.caller.Name)
 }
 
 // await is try, but waits for capacity. Meanwhile the share is empty, or two calls could wait for each other.
@@ -197,26 +212,14 @@ func (s *share) await(ctx context.Context, size int) error {
 	}
 	s.release()
 	b := s.budget
-	c := &claim{s.caller, b.cost(size), make(chan struct{})}
+	c := &claim{s.caller.Name, b.cost(size), make(chan struct{})}
 	b.mu.Lock()
-	if b.maxWaiting > 0 && b.queued[s.caller] >= b.maxWaiting {
-		defer b.mu.Unlock()
-		return b.refusal(s.caller)
-	}
 	b.waiting = append(b.waiting, c)
-	addTo(&b.queued, s.caller, 1)
+	addTo(&b.queued, s.caller.Name, 1)
 	b.serveWaiting()
 	b.mu.Unlock()
 
-	var late <-chan time.Time
-	if b.patience > 0 {
-		late = time.After(b.patience)
-	}
-	select {
-	case <-c.granted:
-	case <-late:
-	case <-ctx.Done():
-	}
+	s.waitFor(ctx, c)
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -226,10 +229,26 @@ func (s *share) await(ctx context.Context, size int) error {
 		return nil
 	}
 	b.waiting = slices.Delete(b.waiting, i, i+1)
-	addTo(&b.queued, s.caller, -1)
+	addTo(&b.queued, s.caller.Name, -1)
 	b.serveWaiting()
-	if b.patience == 0 || errors.Is(ctx.Err(), context.Canceled) {
+	if errors.Is(ctx.Err(), context.Canceled) {
 		return context.Cause(ctx)
 	}
-	return b.refusal(s.caller)
+	return b.refusal(s.caller.Name)
+}
+
+// waitFor returns when the claim is granted or has to be given up.
+func (s *share) waitFor(ctx context.Context, c *claim) {
+	for late := time.After(longestWait); ; {
+		select {
+		case <-c.granted:
+		case <-ctx.Done():
+		case <-late:
+			if s.budget.overdue != nil {
+				s.budget.overdue(s.caller, s.refusal())
+				continue
+			}
+		}
+		return
+	}
 }

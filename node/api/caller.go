@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -29,6 +30,7 @@ type caller struct {
 
 	decoded  proto.Message // see requestOf
 	answer   *share        // set by serveWithin
+	delivery *atomic.Bool  // see deliver
 	textForm *error        // the answer of requireText
 }
 

@@ -29,7 +29,6 @@ type grantEntry struct {
 	requestID string
 	digest    digest
 	decided   chan struct{} // closed when the request has succeeded or failed
-	counted   bool          // against the caller's limit
 
 	grant    grant  // nil before that, and after it has ended
 	finished digest // of the FinishTask that has ended it
@@ -79,7 +78,6 @@ func acquire[G grant](ctx context.Context, s *callerSession, req request, obtain
 	if err = cmp.Or(context.Cause(s.ctx), err); err == nil {
 		e.grant = g
 	} else {
-		s.uncount(e)
 		delete(s.grants.live, e.id)
 		delete(s.grants.byRequest, e.requestID)
 	}
@@ -121,34 +119,14 @@ func (s *callerSession) begin(ctx context.Context, req request) (*grantEntry, gr
 	if len(t.live) >= maxGrants {
 		return nil, nil, refuse(errCallerLimit, "the session has %d holds, tasks and registrations", maxGrants)
 	}
-	if err := s.h.quotas.take(s.owner.Name, held); err != nil {
-		return nil, nil, err
-	}
 	if t.issued++; t.live == nil {
-		context.AfterFunc(s.ctx, s.uncountAll)
 		t.live, t.byRequest = map[string]*grantEntry{}, map[string]*grantEntry{}
 	}
-	e := &grantEntry{id: s.id + "/" + strconv.FormatUint(t.issued, 10), requestID: requestID, digest: sum, decided: make(chan struct{}), counted: true}
+	e := &grantEntry{id: s.id + "/" + strconv.FormatUint(t.issued, 10), requestID: requestID, digest: sum, decided: make(chan struct{})}
 	if t.live[e.id] = e; requestID != "" {
 		t.byRequest[requestID] = e
 	}
 	return e, nil, nil
-}
-
-// uncount frees an entry's part of the caller's limit. It needs s.mu.
-func (s *callerSession) uncount(e *grantEntry) {
-	if e.counted {
-		e.counted = false
-		s.h.quotas.release(s.owner.Name, held)
-	}
-}
-
-func (s *callerSession) uncountAll() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, e := range s.grants.live {
-		s.uncount(e)
-	}
 }
 
 // retire records that a grant has ended.
@@ -160,7 +138,6 @@ func (s *callerSession) retire(id string, finished digest, lost error) {
 	if e == nil {
 		return
 	}
-	s.uncount(e)
 	delete(t.live, id)
 	_, isTask := e.grant.(*reservation)
 	e.grant, e.finished, e.lost = nil, finished, lost

@@ -13,7 +13,7 @@ func (h *Handler) get(ctx context.Context, c *caller, req *pb.GetRequest) (*pb.E
 	if err := h.authorize(c, 0, reading(permit.Key, req.Key)); err != nil {
 		return nil, err
 	}
-	return readWithin(ctx, h, c, c.answer, keyRead, func() (*pb.Entry, int, error) {
+	return readWithin(ctx, c.answer, func() (*pb.Entry, int, error) {
 		e, err := h.keys.Get(ctx, req.Key)
 		res := entryOf(e)
 		return res, sizeOf(res), err
@@ -28,7 +28,7 @@ func (h *Handler) scan(ctx context.Context, c *caller, req *pb.ScanRequest) (*pb
 	if err := h.authorize(c, 0, readingPrefix(req.Prefix)); err != nil {
 		return nil, err
 	}
-	return readWithin(ctx, h, c, c.answer, pageRead, func() (*pb.ScanResponse, int, error) {
+	return readWithin(ctx, c.answer, func() (*pb.ScanResponse, int, error) {
 		page, err := h.keys.ScanPage(ctx, kv.Range{Prefix: req.Prefix, Start: string(req.Cursor), Limit: int(min(req.Limit, 1<<20))})
 		res := &pb.ScanResponse{Cursor: []byte(page.Next.Start)}
 		for _, e := range page.Entries {

@@ -35,7 +35,7 @@ import (
 const agentDirEnv = "API_BENCHMARK_AGENT_DIR"
 
 // BenchmarkOneCallerAtEveryLimit reports by how much the resident memory of an agent grows at its peak
-// while one caller uses all its limits and reads nothing, and checks that another caller keeps its lock.
+// while one caller uses its limits on sessions and calls and reads nothing, and checks that another caller keeps its lock.
 // The agent is a process of its own. Without a memory limit, Go lets garbage double what is in use.
 //
 //	go test ./node/api -run '^$' -bench OneCallerAtEveryLimit -benchtime 1x
@@ -202,18 +202,16 @@ func (r remote) must(b *testing.B, method, body string) map[string]any {
 	return answer
 }
 
-// untilRefused makes numbered calls from many goroutines until the caller is at its limit.
-func (r remote) untilRefused(b *testing.B, goroutines int, method string, body func(i int) string) (answers []map[string]any) {
+// numbered makes numbered calls from many goroutines, which must all succeed.
+func (r remote) numbered(b *testing.B, calls, goroutines int, method string, body func(i int) string) (answers []map[string]any) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for g := range goroutines {
 		all.Go(func() {
-			for i := g; ; i += goroutines {
+			for i := g; i < calls; i += goroutines {
 				answer, reason := r.call(method, body(i))
 				if reason != "" {
-					if reason != "caller-limit" {
-						b.Errorf("%s: %s %v", method, reason, answer)
-					}
+					b.Errorf("%s: %s %v", method, reason, answer)
 					return
 				}
 				mu.Lock()
@@ -223,18 +221,19 @@ func (r remote) untilRefused(b *testing.B, goroutines int, method string, body f
 		})
 	}
 	all.Wait()
-	b.Logf("%d calls of %s", len(answers), method)
 	return answers
 }
 
+// fillSessions opens all sessions, and fills four of them with queues and holds. The manual states
+// what each further one takes.
 func (r remote) fillSessions(b *testing.B) {
-	sessions := r.untilRefused(b, 64, "OpenSession", func(int) string { return `{"ttlMs":600000}` })
-	session := func(i int) any { return sessions[i%len(sessions)]["session"] }
-	r.untilRefused(b, 512, "ReserveTask", func(i int) string { return fmt.Sprintf(`{"session":%q,"queue":"q%d","waitMs":0}`, session(i), i) })
-	r.untilRefused(b, 64, "Lock", func(i int) string {
+	sessions := r.numbered(b, 1024, 64, "OpenSession", func(int) string { return `{"ttlMs":600000}` })
+	session := func(i int) any { return sessions[i%4]["session"] }
+	r.numbered(b, 4*64, 256, "ReserveTask", func(i int) string { return fmt.Sprintf(`{"session":%q,"queue":"q%d","waitMs":0}`, session(i), i) })
+	r.numbered(b, 4*1024, 64, "Lock", func(i int) string {
 		return fmt.Sprintf(`{"session":%q,"name":"l%d","requestId":"%036d"}`, session(i), i, i)
 	})
-	r.untilRefused(b, 64, "LookupService", func(i int) string { return fmt.Sprintf(`{"name":"s%d"}`, i) })
+	r.numbered(b, 1024, 64, "LookupService", func(i int) string { return fmt.Sprintf(`{"name":"s%d"}`, i) })
 }
 
 // leaveUnread makes calls on connections of their own, and never reads from those.

@@ -277,8 +277,8 @@ func TestUnreadWatchesHoldLittleAndMissNothing(t *testing.T) {
 		following := c.unread(12, "Watch", `{"prefix":"k"}`, reading)
 		keys := putLarge(t, n, 4, 450_000)
 		require.Equal(t, 9, countBlocked(following), "changes of 450 kB in 4 MiB")
-		starting := c.unread(3, "Watch", `{"prefix":"k"}`, reading)
-		require.Equal(t, 1, countBlocked(starting), "prefixes of more than a page")
+		starting := c.unread(6, "Watch", `{"prefix":"k"}`, reading)
+		require.Equal(t, 4, countBlocked(starting), "prefixes of 1.8 MB in 8 MiB")
 		require.Equal(t, 9, countBlocked(c.unread(12, "Get", `{"key":"k0"}`, reading)))
 		require.Equal(t, 1, countBlocked(c.as("bob").unread(1, "Watch", `{"prefix":"k"}`, reading)))
 
@@ -300,20 +300,5 @@ func TestACallerThatDoesNotReadIsCutOff(t *testing.T) {
 		<-get.ended
 		require.Equal(t, "no", watch.header.Get("X-Accel-Buffering"))
 		require.Zero(t, seriesValue(t, n, "open", "streams")+seriesValue(t, n, "bytes", "snapshots")+seriesValue(t, n, "bytes", "answers"))
-	})
-}
-
-func TestHoldsAndQueuesCountForTheCallerUntilTheyEnd(t *testing.T) {
-	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
-		first, second := c.session(), c.session()
-		hold := c.ok("Lock", `{"session":%q,"name":"a"}`, first).get("hold")
-		c.ok("Lock", `{"session":%q,"name":"b"}`, second)
-		c.fails("locked", "Lock", `{"session":%q,"name":"a","waitMs":0}`, second)
-		c.ok("ReserveTask", `{"session":%q,"queue":"q","waitMs":0}`, second)
-		require.Equal(t, []int{2, 1}, []int{seriesValue(t, n, "open", "holds"), seriesValue(t, n, "open", "queues")})
-		c.ok("Unlock", `{"hold":%q}`, hold)
-		c.ok("CloseSession", `{"session":%q}`, second)
-		synctest.Wait()
-		require.Zero(t, seriesValue(t, n, "open", "holds")+seriesValue(t, n, "open", "queues"))
 	})
 }

@@ -111,18 +111,11 @@ func (s *callerSession) workerQueue(name string) (*queue, error) {
 	case w.queues == nil:
 		w.engine, w.queues = s.h.newEngine(workerLedger{ledger.Ledger{Keeper: s.h.keeper}, s}), map[string]*queue{}
 	}
-	if err := s.h.quotas.take(s.owner.Name, workerQueues); err != nil {
-		return nil, err
-	}
-	release := func() { s.h.quotas.release(s.owner.Name, workerQueues) }
 	q, err := workqueue.Open[payload](w.engine, name, workqueue.Config{Lease: s.cluster.TTL()})
-	if err != nil {
-		release()
-		return nil, err
+	if err == nil {
+		w.queues[name] = q
 	}
-	context.AfterFunc(s.ctx, release)
-	w.queues[name] = q
-	return q, nil
+	return q, err
 }
 
 // stop takes no further task, and interrupts the reserved ones when interrupt ends. It may be repeated.

@@ -10,13 +10,11 @@ const (
 	urgent         // renews or gives back, so other calls must not crowd it out
 	waiting
 	sessions
-	lookups      // names of services, each of which the node watches for a while
-	held         // holds, tasks and registrations of all its sessions
-	workerQueues // queues that its sessions work on
+	lookups // names of services, each of which the node watches for a while
 	classes
 )
 
-var classNames = [classes]string{"requests", "renewals", "streams", "sessions", "lookups", "holds", "queues"}
+var classNames = [classes]string{"requests", "renewals", "streams", "sessions", "lookups"}
 
 type usage [classes]int
 
@@ -28,13 +26,6 @@ type quotas struct {
 	mu    sync.Mutex
 	used  map[string]usage // only callers that have something
 	total usage
-}
-
-// init derives the remaining limits. Every session could otherwise use its own to the full.
-func (q *quotas) init() {
-	scale := min(max(q.limits[sessions], 1024), 1<<24)
-	q.limits[held], q.limits[workerQueues] = 8*scale, scale
-	q.budgets.init(q.limits[ordinary], q.limits[waiting])
 }
 
 func (q *quotas) take(caller string, c class) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/permit"
@@ -20,6 +21,8 @@ type reservation struct {
 	lease   time.Duration
 	watch   sync.Once
 	decided chan struct{} // closed when settle is set
+
+	delivering atomic.Bool // an answer with the task is being written; see caller.deliver
 
 	mu       sync.Mutex
 	expires  time.Time
@@ -74,6 +77,7 @@ func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTas
 		return nil, err
 	}
 	r.watch.Do(func() { h.keeper.Go(func(ctx context.Context) { r.retireWhenOver(ctx, s, id) }) })
+	c.deliver(r)
 	until, err := r.extend(s, r.lease)
 	t := r.task
 	return &pb.ReserveTaskResponse{Task: &pb.Task{

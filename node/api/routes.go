@@ -35,7 +35,7 @@ type route struct {
 
 func (h *Handler) addRoutes() error {
 	h.routes, h.errors = map[string]*route{}, connect.NewErrorWriter(handlerOptions)
-	h.quotas.init()
+	h.quotas.budgets.init(h.quotas.limits[ordinary], h.quotas.limits[waiting], func(c *caller, err error) { h.note(atLimit, c, err.Error()) })
 	unary(h, "OpenSession", ordinary, h.openSession)
 	unary(h, "RenewSession", urgent, h.renewSession)
 	unary(h, "CloseSession", urgent, h.closeSession)
@@ -101,7 +101,7 @@ func unary[Req, Res any](h *Handler, name string, cl class, serve func(context.C
 	rt := &route{name: name, class: cl, request: typeOf[Req]()}
 	rt.handler = connect.NewUnaryHandler(Path+name, func(ctx context.Context, req *connect.Request[Req]) (*connect.Response[Res], error) {
 		c := ctx.Value(callerKey{}).(*caller)
-		ctx, cancel := withDeadline(ctx, cl)
+		ctx, cancel := withDeadline(ctx, c, cl)
 		defer cancel()
 		res, err := serve(ctx, c, requestOf(c, req.Msg))
 		if err == nil {
@@ -140,14 +140,19 @@ func typeOf[Message any]() protoreflect.MessageType {
 }
 
 // withDeadline ends a call shortly before its caller gives up, so that the caller learns the outcome.
-func withDeadline(ctx context.Context, cl class) (context.Context, context.CancelFunc) {
-	if deadline, ok := ctx.Deadline(); ok {
-		return context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/10, 250*time.Millisecond)))
+func withDeadline(ctx context.Context, c *caller, cl class) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok { // Connect has counted from now, but the request may have waited for memory
+		return context.WithDeadline(ctx, c.shortlyBefore(time.Until(deadline)))
 	}
 	if cl == waiting {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, callTimeout)
+}
+
+// shortlyBefore returns when to answer a caller that gives up after timeout.
+func (c *caller) shortlyBefore(timeout time.Duration) time.Time {
+	return c.arrived.Add(timeout - min(timeout/10, 250*time.Millisecond))
 }
 
 // handlerOptions has no limit on requests, because inbound has applied it.

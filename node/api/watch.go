@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -42,7 +41,7 @@ func (h *Handler) sendSnapshot(ctx context.Context, c *caller, prefix string, se
 	}
 	s := h.quotas.budgets.snapshots.shareOf(c)
 	defer s.release()
-	all, err := readWithin(ctx, h, c, s, pageRead, func() (*snapshot, int, error) { return h.readSnapshot(ctx, prefix, s) })
+	all, err := readWithin(ctx, s, func() (*snapshot, int, error) { return h.readSnapshot(ctx, prefix, s) })
 	if err != nil {
 		return 0, fmt.Errorf("watch %s: %w", display.Quote(prefix), err)
 	}
@@ -59,9 +58,16 @@ func (h *Handler) sendSnapshot(ctx context.Context, c *caller, prefix string, se
 	return all.rev, send(&pb.Change{Kind: pb.Change_SYNCED, Revision: uint64(all.rev)})
 }
 
-// readSnapshot reads beyond the first page only with the caller's whole budget, because a prefix can
-// have any size. Without that it returns no snapshot, and a size that asks for it.
+// readSnapshot grows s page by page. If s cannot grow, it returns no snapshot, and twice the size
+// that it has reached, so that a prefix of any size needs few attempts.
 func (h *Handler) readSnapshot(ctx context.Context, prefix string, s *share) (_ *snapshot, size int, _ error) {
+	if s.contended() { // most of what is read now will be dropped, which must not happen a thousand times at once
+		turn := h.quotas.budgets.starts.shareOf(s.caller)
+		if err := turn.await(ctx, 1); err != nil {
+			return nil, 0, err
+		}
+		defer turn.release()
+	}
 	first := command.Query{Kind: command.QueryScan, Name: prefix, Limit: 1000}
 	for q, all := first, new(snapshot); ; {
 		res, err := h.keeper.Query(ctx, &q)
@@ -77,8 +83,8 @@ func (h *Handler) readSnapshot(ctx context.Context, prefix string, s *share) (_ 
 			all.rev = kv.Rev(res.Rev)
 			return all, size, err
 		}
-		if !s.try(math.MaxInt) {
-			return nil, math.MaxInt, nil
+		if size > s.held && !s.try(size) {
+			return nil, 2 * size, nil
 		}
 		q.After, q.Rev = after, res.Rev
 	}
