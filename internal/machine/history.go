@@ -67,7 +67,10 @@ func (h *history) forgetOldest() {
 	h.start++
 	shared := h.views.Shared()
 	if !shared {
-		*e = command.Event{}
+		// Those before it are still there if they were forgotten while a view read the array.
+		for i := h.start - 1; i >= 0 && h.events[i].Rev != 0; i-- {
+			h.events[i] = command.Event{}
+		}
 	}
 	if h.start > 64 && h.start > len(h.events)/2 { // each event is moved at most once per time it was passed
 		if shared {
