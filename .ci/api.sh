@@ -38,7 +38,7 @@ lint_clients() (
 )
 
 step_api() {
-	local clients=node/api/testdata/clients
+	local clients=internal/test/external/clients
 	need_api_tools
 	need_nginx
 	env -C node/api/clatterv1 buf generate --output "$tmp"
@@ -46,5 +46,5 @@ step_api() {
 	cp $clients/package{,-lock}.json "$tmp"
 	env -C "$tmp" npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
 	lint_clients $clients
-	NODE_PATH=$tmp/node_modules go test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 ./$clients # the tests mostly wait
+	NODE_PATH=$tmp/node_modules go -C $clients test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 . # the tests mostly wait
 }

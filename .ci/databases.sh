@@ -1,4 +1,4 @@
-# Sourced by .ci/run: throwaway database servers on loopback, for consensus/lock/testdata/databases.
+# Sourced by .ci/run: throwaway database servers on loopback, for internal/test/external/databases.
 # Each with_ function runs its arguments with CLATTER_SQL set, and then stops its servers.
 
 need_postgresql() {

@@ -7,11 +7,11 @@ files() {
 		while IFS= read -r file; do [ ! -e "$file" ] || echo "$file"; done
 }
 
-# modules prints the directory of every module, including those under testdata or internal.
+# modules prints the directory of every module, including those under internal.
 modules() { files go.mod '*/go.mod' | xargs -d '\n' dirname; }
 
-# installable keeps, of the module directories in its input, all but the main module and those under testdata or internal.
-installable() { grep -vE '^\.$|(^|/)(testdata|internal)(/|$)'; }
+# installable keeps, of the module directories in its input, all but the main module and those under internal.
+installable() { grep -vE '^\.$|(^|/)internal(/|$)'; }
 
 # nested_modules prints the nested modules that can be installed.
 nested_modules() { modules | installable; }

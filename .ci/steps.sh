@@ -122,8 +122,8 @@ cross_build() {
 
 # simulate FLAG... runs the simulator's seed sweeps.
 simulate() {
-	echo "go test ./internal/sim $*"
-	go test ./internal/sim -count=1 -timeout 60m "$@"
+	echo "go test ./consensus/internal/core/sim $*"
+	go test ./consensus/internal/core/sim -count=1 -timeout 60m "$@"
 }
 sweeps='^(TestNoSeed|TestVotesChange|TestAMajority)'
 

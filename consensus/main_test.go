@@ -3,7 +3,7 @@ package consensus_test
 import (
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

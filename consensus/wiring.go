@@ -13,7 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-// An alias publishes every exported field and method of its type. internal/tidy lists them.
+// An alias publishes every exported field and method of its type. internal/test/tidy lists them.
 
 // Engine and Client embed a pointer, because the released types have methods on their values too.
 // Embedding through these aliases promotes the methods and exports no field.

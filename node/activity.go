@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // Activity is what one node has done since it started. Unlike the [State] of a [Report], it differs

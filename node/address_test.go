@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/netns"
+	"github.com/clatter-go/clatter/internal/test/kit/netns"
 )
 
 func TestAddressesAreBroughtIntoTheirPlainForm(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/transport"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/placeholder"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/placeholder"
 	"github.com/clatter-go/clatter/transport"
 )
 

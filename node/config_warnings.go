@@ -7,7 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/placeholder"
+	"github.com/clatter-go/clatter/node/internal/placeholder"
 )
 
 // warnOfLiteralPaths logs paths that look as if a shell was expected to process them. They are valid

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/audit"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 // Decommission is [Node.Leave] for a node that will not come back. Its vote goes to a member that

@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/netns"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/netns"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"
 )

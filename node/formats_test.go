@@ -23,7 +23,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/internal/seam"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // Histogram is a distribution of durations.

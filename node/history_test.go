@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 var faults = flag.Int("faults", testsize.Pick(4, 8), "how often TestTasksOfProcessesThatDieOrStandStillCountOnce hits the processes")

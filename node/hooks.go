@@ -6,8 +6,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
-	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 )
 
 // observed is the cluster as sessions and primitives use it: it reports each call to the node's

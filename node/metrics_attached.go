@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 // attached adds the metrics of the packages that build on a node. samples are sorted by metric.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 // scrapes is what a node remembers between calls of Metrics so that no counter decreases.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 func TestAnOldStateNeitherLowersACounterNorCountsTwice(t *testing.T) {

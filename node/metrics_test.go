@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/membership"
 )
 

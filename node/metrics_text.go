@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // exposition collects metrics: a family, and then its samples.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
 )
 

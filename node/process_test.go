@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // process is one testnode. Any number of commands can be under way at once.
@@ -120,7 +120,7 @@ func (p *process) signal(t *testing.T, s syscall.Signal) {
 
 func processes(t testing.TB, n int) []*process {
 	bin := filepath.Join(t.TempDir(), "testnode")
-	out, err := exec.Command("go", "build", "-ldflags=-w", "-o", bin, "./nodetest/testnode").CombinedOutput()
+	out, err := exec.Command("go", "build", "-ldflags=-w", "-o", bin, "../internal/test/kit/testnode").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	at := addrs(t, n)
 	all := make([]*process, n)

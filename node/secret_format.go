@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/clatter-go/clatter/internal/placeholder"
 	"github.com/clatter-go/clatter/internal/textfile"
+	"github.com/clatter-go/clatter/node/internal/placeholder"
 )
 
 // minSecretBytes is the length of the shortest secret that the transport accepts.

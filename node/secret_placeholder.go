@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/placeholder"
+	"github.com/clatter-go/clatter/node/internal/placeholder"
 )
 
 // insecurePrefix begins a line of a secret file that admits a placeholder on purpose. Earlier

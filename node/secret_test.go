@@ -11,7 +11,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/stretchr/testify/require"
 )
 

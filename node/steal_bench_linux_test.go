@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/clatter-go/clatter/internal/turns"
+	"github.com/clatter-go/clatter/internal/test/kit/turns"
 	"github.com/clatter-go/clatter/workqueue"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/turns"
+	"github.com/clatter-go/clatter/internal/test/kit/turns"
 	"github.com/clatter-go/clatter/workqueue"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/audit"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 // FinalizeManually, as [Config].FinalizeAfter, holds the cluster version until [Admin.Finalize].

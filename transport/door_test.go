@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // Strangers may use up what a node takes of new connections. Whoever was a peer before is let in

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/internal/seal"
 	"github.com/clatter-go/clatter/transport/memnet"

@@ -21,9 +21,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/lag/lagtest"
-	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/test/kit/lagtest"
+	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
 )
 
 // world is a cluster in one process: engines over a real machine and a network with

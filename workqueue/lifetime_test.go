@@ -11,8 +11,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // stubborn is a handler that goes on for a while after its ctx has ended. It tells

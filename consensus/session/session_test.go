@@ -13,8 +13,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/leaktest"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

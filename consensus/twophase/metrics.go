@@ -3,7 +3,7 @@ package twophase
 import (
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 // metrics reports the last rounds from memory, so it also works when the report cannot be written.

@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 const (

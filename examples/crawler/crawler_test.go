@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/transport"
 )
 

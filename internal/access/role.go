@@ -1,8 +1,8 @@
 package access
 
 import (
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/transport"
 )
 

@@ -42,7 +42,7 @@
 //  5. Add a verb and a script in internal/machine/testdata. Add the command to the simulator's clients
 //     if it involves sessions or time.
 //  6. Name it in op_names.go, or hooks, metrics and logs report it as "other". Describe it in
-//     internal/permit, with a decision on each field; a test fails until you do.
+//     internal/command/permit, with a decision on each field; a test fails until you do.
 //  7. To send it, call Keeper.RequireVersion(ctx, op.Since()) and then Session.Do, as
 //     consensus/internal/record does. The client and the voter need no change.
 package command

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 )
 
 // travelling are all messages that other rooms send, receive or keep.

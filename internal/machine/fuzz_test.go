@@ -11,9 +11,9 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hostile"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // FuzzApply feeds a machine arbitrary entries, commands and queries. Nothing panics;

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // For each wait in the context of a hold all were searched who have what it waits for. With 4000 of

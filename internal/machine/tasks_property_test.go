@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // TestAnyHistoryOfTasksKeepsTheLaw drives the ledger with whatever submitters,

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // TestAnyUseOfAQueueKeepsItsInvariants drives two queues with all that its users may ask

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/permit"
 )
 
 // ErrDenied reports that Authorize refused a request. Nothing happened. The error is a *DeniedError.

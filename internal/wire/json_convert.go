@@ -12,7 +12,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/clatter-go/clatter/internal/rawjson"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
 // An object whose only key is one of these stands for a msgpack value that JSON does not have.

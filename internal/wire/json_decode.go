@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/rawjson"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
 // unmarshalText decodes a payload in text form. Whatever encoding/json reads without an unknown key

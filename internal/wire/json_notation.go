@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/rawjson"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
 // A Go payload reaches JSON programs under its Go names, with text as the value of its bytes and with

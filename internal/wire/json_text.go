@@ -13,7 +13,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
-	"github.com/clatter-go/clatter/internal/rawjson"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
 // The text form keeps a JSON payload as it was sent. It is a msgpack extension:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/rawjson"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
 func TestTheTextFormIsStable(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/conffile"

@@ -9,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
 

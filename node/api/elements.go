@@ -4,8 +4,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/clatter-go/clatter/internal/rawjson"
 	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/rawjson"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/internal/wire/rawjson"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 	"github.com/clatter-go/clatter/workqueue"
 )

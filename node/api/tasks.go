@@ -7,7 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 	"github.com/clatter-go/clatter/workqueue"

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )

@@ -2,8 +2,10 @@ package nodetest_test
 
 import (
 	"bytes"
-	"log/slog"
+	"os"
+	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,48 +14,47 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/founding"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
-	"github.com/clatter-go/clatter/internal/wire"
 )
 
 const agedLogDir = "/data/consensus/raft"
 
 // plantSnapshot replaces the log of a stopped single node by one that starts with a snapshot of state, and
-// returns its index. A restore would drop the sessions and all that depends on them.
+// returns its index. A program does it, because only package consensus can import the log.
 func plantSnapshot(t *testing.T, disk vfs.FS, state []byte) uint64 {
-	var identity struct {
-		RaftID uint64         `msgpack:"i"`
-		State  founding.State `msgpack:"f"`
-	}
-	file, err := vfs.ReadFile(disk, "/data/consensus/identity")
-	require.NoError(t, err)
-	const checksumBytes = 4
-	require.NoError(t, wire.Unmarshal(file[checksumBytes:], &identity))
-	opts := wal.Options{FS: disk, Dir: agedLogDir, Cluster: identity.State.Decided.Hash(), RaftID: identity.RaftID, Logger: slog.New(slog.DiscardHandler)}
+	dir := t.TempDir()
+	logDir := filepath.Join(dir, "raft")
+	require.NoError(t, os.Mkdir(logDir, 0o700))
+	moveFiles(t, disk, agedLogDir, vfs.OS(), logDir)
+	copyFile(t, disk, "/data/consensus/identity", vfs.OS(), filepath.Join(dir, "identity"))
 
-	old, err := wal.Open(opts)
-	require.NoError(t, err)
-	_, conf, err := old.InitialState()
-	require.NoError(t, err)
-	require.NoError(t, old.Close())
-	names, err := disk.List(agedLogDir)
+	cmd := exec.Command("go", "run", "../../consensus/internal/core/plantsnapshot", dir, "n0", strconv.FormatInt(time.Now().UnixNano(), 10))
+	cmd.Stdin = bytes.NewReader(state)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	moveFiles(t, vfs.OS(), logDir, disk, agedLogDir)
+	return snapshotIndex(t, disk)
+}
+
+func moveFiles(t *testing.T, from vfs.FS, fromDir string, to vfs.FS, toDir string) {
+	names, err := from.List(fromDir)
 	require.NoError(t, err)
 	for _, name := range names {
-		require.NoError(t, disk.Remove(path.Join(agedLogDir, name)))
+		copyFile(t, from, path.Join(fromDir, name), to, path.Join(toDir, name))
+		require.NoError(t, from.Remove(path.Join(fromDir, name)))
 	}
+	require.NoError(t, to.SyncDir(toDir))
+}
 
-	m, err := machine.Load(bytes.NewReader(state), int64(len(state)))
+func copyFile(t *testing.T, from vfs.FS, fromName string, to vfs.FS, toName string) {
+	data, err := vfs.ReadFile(from, fromName)
 	require.NoError(t, err)
-	seat := command.Seat{ID: identity.RaftID, Name: "n0", Durable: true}
-	require.NoError(t, m.Regroup(m.Applied()+1, m.Term(), uint8(m.Version()), time.Now().UnixNano(), seat, nil))
-	planted, err := wal.CreateAt(opts, conf, m.Applied(), m.Term(), m.Encode())
+	file, err := to.Create(toName)
 	require.NoError(t, err)
-	require.NoError(t, planted.Close())
-	return m.Applied()
+	_, err = file.WriteAt(data, 0)
+	require.NoError(t, err)
+	require.NoError(t, file.Sync())
+	require.NoError(t, file.Close())
 }
 
 // snapshotIndex returns the index of the oldest snapshot on a disk. An older one is removed only when the

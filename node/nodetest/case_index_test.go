@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // cases are failures that other systems have had, by the id under which we keep them.
@@ -39,30 +39,30 @@ var cases = map[string][]string{
 	"EL-07 resigned first, stopped later":                {"node/nodetest TestEL07_BeliefEndsBeforeTheResignationIsSent"},
 	"EL-08 expiry by the clock of another machine":       {"internal/machine TestEL08_WallClocksEndNoLeadership"},
 	"EL-11 quick changes of leader block the process":    {"node/nodetest TestEL11_QuickChangesBlockNobody"},
-	"RF-01 a removed node comes back with a high term":   {"node/nodetest TestRF02_AReconnectedFollowerForcesNoElection", "internal/replica TestARemovedIdNeverGetsASeatAgain", "node/nodetest TestAVoterThatWasRemovedBehindItsBackComesBackAsANewcomer"},
+	"RF-01 a removed node comes back with a high term":   {"node/nodetest TestRF02_AReconnectedFollowerForcesNoElection", "consensus/internal/core/replica TestARemovedIdNeverGetsASeatAgain", "node/nodetest TestAVoterThatWasRemovedBehindItsBackComesBackAsANewcomer"},
 	"RF-02 a reconnected follower forces an election":    {"node/nodetest TestRF02_AReconnectedFollowerForcesNoElection"},
-	"RF-03 a follower that lost its synced tail panics":  {"node/nodetest TestRF03_AFollowerWhoseDiskLiedStopsToVoteAndTheHostLives", "internal/replica TestAPanicOfRaftEndsTheReplicaAndNothingElse", "internal/wal TestPowerLostAtAnyOperationLosesNothingAcknowledged"},
-	"RF-07 snapshot gone after a crash of the machine":   {"internal/wal TestPowerLostAtAnyOperationLosesNothingAcknowledged", "internal/wal TestPowerLostAtAnyOperationOfAnInstallLosesNothingAcknowledged"},
-	"RF-08 a fresh leader answers reads too early":       {"node/nodetest TestRF08_AFreshLeaderAnswersNoReadFromThePast", "internal/replica TestASingleVoterReadsNothingOlderThanWhatItAcknowledgedBeforeItsRestart"},
+	"RF-03 a follower that lost its synced tail panics":  {"node/nodetest TestRF03_AFollowerWhoseDiskLiedStopsToVoteAndTheHostLives", "consensus/internal/core/replica TestAPanicOfRaftEndsTheReplicaAndNothingElse", "consensus/internal/core/wal TestPowerLostAtAnyOperationLosesNothingAcknowledged"},
+	"RF-07 snapshot gone after a crash of the machine":   {"consensus/internal/core/wal TestPowerLostAtAnyOperationLosesNothingAcknowledged", "consensus/internal/core/wal TestPowerLostAtAnyOperationOfAnInstallLosesNothingAcknowledged"},
+	"RF-08 a fresh leader answers reads too early":       {"node/nodetest TestRF08_AFreshLeaderAnswersNoReadFromThePast", "consensus/internal/core/replica TestASingleVoterReadsNothingOlderThanWhatItAcknowledgedBeforeItsRestart"},
 	"RF-11 changing an address promotes a learner":       {"no: raft's configuration has ids only, an address is what a node's gossip says", "node/nodetest TestRF31_TwoVotersThatSwapTheirAddressesStayWhoTheyAre", "node/nodetest TestAnAddressChangesAndTheSeatStays"},
 	"RF-12 an unreachable joiner stalls the cluster":     {"node/nodetest TestRF12_WhoNobodyCanDialGetsNoSeatAndStopsNoWrite"},
 	"RF-15 made, and forgotten when all are killed":      {"node/nodetest TestRF15_WhatWasJustMadeIsThereWhenAllAreKilled", "node TestProcessesThatAreKilledLoseNothingAcknowledged"},
-	"RF-17 single bit errors on a minority destroy data": {"internal/wal TestEachFlippedBitIsReportedOrHarmless", "internal/wal FuzzDamagedLog", "node TestDamagedDataIsRefusedAtStartWithItsPlace"},
+	"RF-17 single bit errors on a minority destroy data": {"consensus/internal/core/wal TestEachFlippedBitIsReportedOrHarmless", "consensus/internal/core/wal FuzzDamagedLog", "node TestDamagedDataIsRefusedAtStartWithItsPlace"},
 	"RF-18 acknowledged before fsync":                    {"node/nodetest TestTornTailsEverywhereLoseNothingAcknowledged", "node/nodetest TestRF15_WhatWasJustMadeIsThereWhenAllAreKilled"},
-	"RF-19 torn write or zero tail in the log": {"internal/wal TestATornLastFrameIsRemovedWhicheverSectorsSurvived", "internal/wal TestAZeroedSectorBeforeTheLastFrameIsReported", "internal/wal TestATruncatedFileIsReported", "internal/wal TestAZeroedSectorCostsAtMostTheLastFramesInIt",
+	"RF-19 torn write or zero tail in the log": {"consensus/internal/core/wal TestATornLastFrameIsRemovedWhicheverSectorsSurvived", "consensus/internal/core/wal TestAZeroedSectorBeforeTheLastFrameIsReported", "consensus/internal/core/wal TestATruncatedFileIsReported", "consensus/internal/core/wal TestAZeroedSectorCostsAtMostTheLastFramesInIt",
 		"no: a last sector that becomes zeros after its sync cannot be told from one that was never written, and costs the frames in it; a living leader notices, as in RF-03"},
-	"RF-20 disk full": {"node/nodetest TestAFullDiskIsWaitedFor", "node/nodetest TestRF20_ReadersAndHoldersAreNotMisledByFullDisks", "node/nodetest TestRF20_ALogThatHasFilledTheDiskMakesRoomForItself", "internal/wal TestAFullDiskIsMetBeforeAnythingIsWrittenAndTheLogGoesOn"},
-	"RF-23 restart while a snapshot is received": {"internal/wal TestAReceiptGoesOnWhereItWasCutAndARestartDropsIt", "internal/wal TestNoDamagedSnapshotIsInstalled", "node/nodetest TestATransferSurvivesTheRestartOfEitherEnd", "node/nodetest TestAVoterThatDiesRightAfterAnInstallFollowsAgain"},
-	"RF-25 an unknown command is skipped": {"internal/machine TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped", "internal/replica TestAnEntryThatBreaksTheLogEndsTheReplica",
+	"RF-20 disk full": {"node/nodetest TestAFullDiskIsWaitedFor", "node/nodetest TestRF20_ReadersAndHoldersAreNotMisledByFullDisks", "node/nodetest TestRF20_ALogThatHasFilledTheDiskMakesRoomForItself", "consensus/internal/core/wal TestAFullDiskIsMetBeforeAnythingIsWrittenAndTheLogGoesOn"},
+	"RF-23 restart while a snapshot is received": {"consensus/internal/core/wal TestAReceiptGoesOnWhereItWasCutAndARestartDropsIt", "consensus/internal/core/wal TestNoDamagedSnapshotIsInstalled", "node/nodetest TestATransferSurvivesTheRestartOfEitherEnd", "node/nodetest TestAVoterThatDiesRightAfterAnInstallFollowsAgain"},
+	"RF-25 an unknown command is skipped": {"internal/machine TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped", "consensus/internal/core/replica TestAnEntryThatBreaksTheLogEndsTheReplica",
 		"no: nothing has to keep a newer leader from proposing what older nodes do not know while there is only one version; command.Op.Known says what the next one owes"},
 	"RF-26 the leader is stuck in a write":                    {"node/nodetest TestALeaderWithAHungDiskIsReplacedAndComesBack", "node/nodetest TestReadsThroughAVoterWithAHungDiskMoveOn", "node/nodetest TestRF26_LocksThroughANodeWithAHungDiskAreTakenAndKept"},
-	"RF-28 a removed id is used again":                        {"internal/replica TestARemovedIdNeverGetsASeatAgain", "node/nodetest TestAWipedVoterComesBackWithoutItsVote", "node/nodetest TestAWipedVoterVotesAgainUnderANewId"},
-	"RF-30 a leader that removed itself campaigns":            {"no: a leader's office goes to another before its seat does, and only a learner is removed; the simulator finds a cluster that does not do so (swapLeader, removeFirst)", "internal/sim TestEveryMutantIsCaught", "node/nodetest TestWhoLeavesHandsItsSeatToAStandby"},
+	"RF-28 a removed id is used again":                        {"consensus/internal/core/replica TestARemovedIdNeverGetsASeatAgain", "node/nodetest TestAWipedVoterComesBackWithoutItsVote", "node/nodetest TestAWipedVoterVotesAgainUnderANewId"},
+	"RF-30 a leader that removed itself campaigns":            {"no: a leader's office goes to another before its seat does, and only a learner is removed; the simulator finds a cluster that does not do so (swapLeader, removeFirst)", "consensus/internal/core/sim TestEveryMutantIsCaught", "node/nodetest TestWhoLeavesHandsItsSeatToAStandby"},
 	"RF-31 address changes and swaps":                         {"node/nodetest TestRF31_TwoVotersThatSwapTheirAddressesStayWhoTheyAre", "node/nodetest TestRF31_AnAddressThatANodeHasLeftIsDialedNoMoreAndGoodForAnother", "node/nodetest TestAClusterRestartsAtNewAddresses", "node/nodetest TestAnAddressChangesAndTheSeatStays"},
 	"LS-02 a change of the voters loses leases":               {"node/nodetest TestLS02_SessionsOutliveTheReplacementOfVotersAndLeader"},
-	"LS-03 every change of leader restarts the TTL":           {"internal/replica TestADeadSessionEndsWithinItsBoundHoweverOftenLeadersChange", "node/nodetest TestFlappingLeadersFreeDeadSessionsAndKeepLiveOnes", "node/nodetest TestLS03_ARestartOfAllVotersRestartsNoLease"},
+	"LS-03 every change of leader restarts the TTL":           {"consensus/internal/core/replica TestADeadSessionEndsWithinItsBoundHoweverOftenLeadersChange", "node/nodetest TestFlappingLeadersFreeDeadSessionsAndKeepLiveOnes", "node/nodetest TestLS03_ARestartOfAllVotersRestartsNoLease"},
 	"LS-04 keep-alive gives up at the first error":            {"node/nodetest TestLS04_HoldersSurviveTheDeathOfTenLeaders", "consensus/session TestARefusedRenewalIsRepeatedAtIntervals"},
-	"LS-05 a TTL is much longer than asked":                   {"node/nodetest TestLS05_ADeadSessionEndsSoonAfterItsTTLAndNeverBefore", "internal/replica TestADeadSessionEndsAtItsDeadlineAndNotBefore"},
+	"LS-05 a TTL is much longer than asked":                   {"node/nodetest TestLS05_ADeadSessionEndsSoonAfterItsTTLAndNeverBefore", "consensus/internal/core/replica TestADeadSessionEndsAtItsDeadlineAndNotBefore"},
 	"LS-06 a session is tied to one dead server":              {"node/nodetest TestLS06_ASessionIsTiedToNoServer"},
 	"KV-01 a leader that was deposed answers reads":           {"consensus/kv TestKV01_RegistersAreLinearizableWhileLeadersAreLost", "consensus/kv TestTransactionsAreLinearizableWhileLeadersAreLost", "consensus/kv TestAStaleReadIsNotLinearizable"},
 	"KV-02 a client repeats a write in silence":               {"consensus/kv TestKV02_NoCallHappensTwiceHoweverItsAnswerIsLost", "consensus/counter TestCountersAreLinearizableWhileLeadersAreLost"},
@@ -90,10 +90,10 @@ var cases = map[string][]string{
 	"QU-15 a graceful stop loses what a kill keeps":           {"node/nodetest TestQU15_WhoLeavesHandsBackWhatItCannotFinish"},
 	"QU-17 a re-elected scheduler doubles its entries":        {"node/nodetest TestQU17_ElectedAgainAndAgainASchedulerDoublesNothing", "workqueue TestATickBecomesOneTaskHoweverManyNodesRunIt"},
 	"QU-18 a tick falls into an election":                     {"node/nodetest TestQU18_NoTickFallsIntoAnElection", "workqueue TestTicksThatNobodyCouldSubmitAreCaughtUpWith"},
-	"WS-01 one task twice, another never":                     {"internal/deque TestEveryInterleavingTakesEveryElementOnce", "internal/deque TestNothingIsLostOrTakenTwice", "workqueue/internal/executor TestTheInboxGivesEachJobOnceAndInOrder"},
+	"WS-01 one task twice, another never":                     {"workqueue/internal/deque TestEveryInterleavingTakesEveryElementOnce", "workqueue/internal/deque TestNothingIsLostOrTakenTwice", "workqueue/internal/executor TestTheInboxGivesEachJobOnceAndInOrder"},
 	"WS-02 stealing from oneself":                             {"workqueue TestWS02_NobodyStealsFromItself", "workqueue/internal/executor TestAWorkerDoesNotStealFromItsOwnRing"},
 	"WS-03 a task hidden behind a long one":                   {"workqueue TestWS03_NoTaskHidesBehindALongOne", "workqueue TestWS03_NoWakeUpIsLostBetweenParkAndSubmit"},
-	"WS-04 a slot is read before it is written":               {"internal/deque TestNothingIsLostOrTakenTwice", "internal/deque TestEveryInterleavingTakesEveryElementOnce"},
+	"WS-04 a slot is read before it is written":               {"workqueue/internal/deque TestNothingIsLostOrTakenTwice", "workqueue/internal/deque TestEveryInterleavingTakesEveryElementOnce"},
 }
 
 var declared = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)

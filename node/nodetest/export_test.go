@@ -6,8 +6,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/lag/lagtest"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/test/kit/lagtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -49,7 +49,7 @@ func TestTheLeadershipGoesWhereAnOperatorWants(t *testing.T) {
 }
 
 // The autopilot looks at them 60 times, and the voters stay as they were ordered. That zones
-// change nothing either is shown in internal/voters.
+// change nothing either is shown in consensus/internal/core/voters.
 func TestVotesGoWhereAnOperatorWantsAndStayThere(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()

@@ -35,7 +35,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/attach"
 )

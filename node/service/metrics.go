@@ -3,7 +3,7 @@ package service
 import (
 	"sync"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 // maxCounted is how many services have counters of their own. Further ones count as otherServices,

@@ -12,9 +12,9 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
 )
 

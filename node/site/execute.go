@@ -11,8 +11,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/readonly"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"

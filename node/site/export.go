@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/node/service"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"

@@ -3,7 +3,7 @@ package site
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 // metrics reports the gateway's counters and its view of the other sites.

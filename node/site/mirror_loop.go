@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/once"
-	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/turns"
+	"github.com/clatter-go/clatter/internal/test/kit/turns"
 	"github.com/clatter-go/clatter/workqueue/forkjoin"
 )
 

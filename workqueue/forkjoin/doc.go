@@ -15,7 +15,7 @@
 //	}
 //
 // It is the help-first scheduling of Blumofe and Leiserson, "Scheduling Multithreaded
-// Computations by Work Stealing" (1999), on the ring of package internal/deque. It knows
+// Computations by Work Stealing" (1999), on the ring of package workqueue/internal/deque. It knows
 // nothing of clusters: for tasks that outlive a process, see package workqueue.
 //
 // # Concurrency

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/clatter-go/clatter/internal/deque"
+	"github.com/clatter-go/clatter/workqueue/internal/deque"
 )
 
 // ErrClosed is returned by Run on a pool that was closed.

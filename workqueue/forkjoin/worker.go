@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/clatter-go/clatter/internal/deque"
+	"github.com/clatter-go/clatter/workqueue/internal/deque"
 )
 
 // function is what waits to be run, or to be joined.

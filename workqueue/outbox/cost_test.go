@@ -12,10 +12,10 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs/memdb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
-	"github.com/clatter-go/clatter/workqueue/outbox/testdata/sqlsuite"
 )
 
 // countingConnector counts the instructions of SQLite's virtual machine, because SQLite counts no rows.

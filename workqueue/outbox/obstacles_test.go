@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
-	"github.com/clatter-go/clatter/workqueue/outbox/testdata/sqlsuite"
 )
 
 func TestARowThatCannotBeParkedHoldsUpOnlyItsQueue(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
-	"github.com/clatter-go/clatter/workqueue/outbox/testdata/sqlsuite"
 )
 
 // optionNames returns the exported functions of package workqueue that return a TaskOption.

@@ -14,11 +14,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
-	"github.com/clatter-go/clatter/workqueue/outbox/testdata/sqlsuite"
 )
 
 // sqlite has one connection, so a Submit that needed a second one would hang.
@@ -41,7 +41,7 @@ func single(t *testing.T, cfg outbox.Config) *sqlsuite.Rig {
 
 func errOf[T any](_ T, err error) error { return err }
 
-// The same cases run on PostgreSQL and MariaDB in consensus/lock/testdata/databases.
+// The same cases run on PostgreSQL and MariaDB in internal/test/external/databases.
 func TestOnSQLite(t *testing.T) {
 	for name, test := range sqlsuite.Cases {
 		t.Run(name, func(t *testing.T) { inBubble(t, func(t *testing.T) { test(single(t, outbox.Config{})) }) })

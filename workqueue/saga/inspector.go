@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 const (

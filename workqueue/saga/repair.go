@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 // redriveBatch is how many runs RedriveAll redrives at a time, so that they share commits.

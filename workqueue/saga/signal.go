@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/saga/sqlsuite"
 	"github.com/clatter-go/clatter/workqueue/saga"
-	"github.com/clatter-go/clatter/workqueue/saga/testdata/sqlsuite"
 )
 
 func sqlite(t *testing.T) *sql.DB {
@@ -23,7 +23,7 @@ func sqlite(t *testing.T) *sql.DB {
 	return db
 }
 
-// The same suite runs on PostgreSQL and MariaDB in consensus/lock/testdata/databases.
+// The same suite runs on PostgreSQL and MariaDB in internal/test/external/databases.
 func TestSQLOnceOnSQLite(t *testing.T) {
 	db := sqlite(t)
 	sqlsuite.Run(t, sqlsuite.Database{DB: db, Retryable: func(error) bool { return false }})

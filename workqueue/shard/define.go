@@ -9,9 +9,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 // Definition is what placement knows about a shard.

@@ -1,6 +1,6 @@
 package shard
 
-import "github.com/clatter-go/clatter/internal/series"
+import "github.com/clatter-go/clatter/internal/telemetry/series"
 
 // measure reports the group's metrics. None has a series for each shard.
 func (g *Group) measure(add series.Add) {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
-	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/netns"
+	"github.com/clatter-go/clatter/internal/test/kit/netns"
 )
 
 // goldenCharter is the charter of the golden directories. Its addresses are stored in them, so the

@@ -1,6 +1,6 @@
 package bootstrap
 
-import "github.com/clatter-go/clatter/internal/founding"
+import "github.com/clatter-go/clatter/consensus/internal/core/founding"
 
 const IdentityFile = identityFile
 

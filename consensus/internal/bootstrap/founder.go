@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -22,7 +22,7 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// How empty nodes become a cluster. The rules are those of internal/founding:
+// How empty nodes become a cluster. The rules are those of consensus/internal/core/founding:
 //
 //	judge     gossip shows enough fresh nodes, and this one is the first in order
 //	prepare   a quorum promises to vote for nobody below this ballot

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/founding"
-	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"
 )

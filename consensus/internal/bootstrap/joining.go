@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/forming"
-	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 

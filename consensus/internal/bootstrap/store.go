@@ -11,7 +11,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"

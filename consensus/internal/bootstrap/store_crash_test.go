@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
 )
 
 // pledged is what an acceptor and voter has said to others, who rely on it.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 )
 
 // currentRules adds the seeds and the peers without a cluster to the configured rules.

@@ -12,8 +12,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 )
 
 // jam is a client whose link is congested: two large writes are in flight, and a third is held.

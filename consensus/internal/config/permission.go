@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/transport"
 )
 

@@ -12,15 +12,15 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
 )
 
 // Engine is a node's part in the consensus: the founding, a replica where the node

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )

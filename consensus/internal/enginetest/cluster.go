@@ -20,7 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/engine"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/lag/lagtest"
+	"github.com/clatter-go/clatter/internal/test/kit/lagtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"

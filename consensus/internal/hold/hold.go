@@ -29,8 +29,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // Causes of the end of a hold's context.

@@ -8,8 +8,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // observers returns who observes a name. Nobody observes a place at a fence.

@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
-	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 )
 
 // Request says what is asked for, and under which session: the node's own unless Under

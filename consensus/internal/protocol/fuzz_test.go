@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 )
 
 var ourHash = [HashSize]byte{7, 7, 7}

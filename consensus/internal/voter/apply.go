@@ -7,10 +7,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/replica"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 // applier applies what is committed and durable here, tells the waiters and the

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
 // auditor logs the operator commands that this voter has proposed. Only the applier uses it.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
+	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/replica"
-	"github.com/clatter-go/clatter/internal/voters"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 	lookBrisk   = 10 * time.Second // for so long after a step: mostly another one follows
 )
 
-// autopilot looks after the group while this replica leads: it shows internal/voters what
+// autopilot looks after the group while this replica leads: it shows consensus/internal/core/voters what
 // it knows, and does what that says. A change is proposed, never waited for: the next
 // look shows what became of it.
 //

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 

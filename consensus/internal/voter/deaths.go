@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/deathlog"
+	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
 )
 
 // logDeaths logs the tasks that the state machine has declared dead. Only the writer of an entry does,

@@ -1,5 +1,5 @@
 // Package voter runs one Raft replica, as a voter or a standby, and answers its peers. It gives
-// internal/replica and internal/machine goroutines, a disk and a network:
+// consensus/internal/core/replica and internal/machine goroutines, a disk and a network:
 //
 //	stream or local client -> loop -> the replica packs an entry
 //	   -> persister (fsync) and senders -> a majority -> applier -> machine

@@ -4,10 +4,10 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/replica"
 )
 
 // lineOf returns the line in which a command waits at the leader. A release stays behind the queued

@@ -8,9 +8,9 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/replica"
 )
 
 // loop is what only the loop goroutine touches.

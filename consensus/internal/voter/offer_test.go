@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 )
 
 func offered(t testing.TB) []byte {

@@ -5,8 +5,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/replica"
 )
 
 // restful returns how many ticks the loop may sleep. An idle replica that woke up for each of them

@@ -3,8 +3,8 @@ package voter
 import (
 	"context"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
 

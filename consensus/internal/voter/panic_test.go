@@ -12,11 +12,11 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/bugtest"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/test/kit/bugtest"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 )
 
 const panicMarker = "makes the machine panic"

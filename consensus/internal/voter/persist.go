@@ -9,11 +9,11 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
 )
 
 // persister writes: all appends that queued up while the last fsync ran are one

@@ -9,14 +9,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
 )
 
 // Salvaged is what the directory of one voter knows when the others are gone.

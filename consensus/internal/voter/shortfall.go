@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
 

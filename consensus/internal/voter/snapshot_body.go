@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/internal/wal"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 )
 
 // A replica without a data directory never restarts from its snapshot, whose body would only be a second

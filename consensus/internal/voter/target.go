@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/internal/voters"
+	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 )
 
 // targetVoters returns the number of voters that the members in view ask for. Members that stay and

@@ -16,14 +16,14 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/core/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/replica"
+	"github.com/clatter-go/clatter/consensus/internal/core/voters"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/deathlog"
-	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/replica"
-	"github.com/clatter-go/clatter/internal/voters"
-	"github.com/clatter-go/clatter/internal/wal"
+	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 var deep = flag.Bool("explore.deep", false, "explore three faults instead of two, and five nodes")

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/policyfile"
 	"github.com/clatter-go/clatter/node/service"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/bugtest"
+	"github.com/clatter-go/clatter/internal/test/kit/bugtest"
 )
 
 // The agent is another process, so it applies the entry that panics in this one.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/ingress/ingresstest"
+	"github.com/clatter-go/clatter/internal/test/kit/ingresstest"
 )
 
 func TestTheHTTPServerBoundsItsClientsAndStillAnswersProbes(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/netns"
+	"github.com/clatter-go/clatter/internal/test/kit/netns"
 	"github.com/clatter-go/clatter/node/site"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"

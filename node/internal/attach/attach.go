@@ -13,9 +13,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/audit"
-	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
 // Files records whether the files that a node reloads are in force. The zero value is ready for use.

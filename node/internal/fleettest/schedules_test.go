@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/workqueue"
 )
 

@@ -3,7 +3,7 @@ package operator
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // Attempts describes a node's own attempts at one queue. It shows what the cluster's state does not:

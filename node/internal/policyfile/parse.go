@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/setting"

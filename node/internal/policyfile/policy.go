@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 )
 
 // Submit is the part of [permit.Write] that adds tasks to a queue.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/node/internal/policyfile"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/placeholder"
 	"github.com/clatter-go/clatter/internal/textfile"
+	"github.com/clatter-go/clatter/node/internal/placeholder"
 )
 
 const minToken = 16

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/ingress"
-	"github.com/clatter-go/clatter/internal/ingress/ingresstest"
+	"github.com/clatter-go/clatter/internal/test/kit/ingresstest"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )

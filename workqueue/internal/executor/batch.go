@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 

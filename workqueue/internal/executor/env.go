@@ -11,7 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
 )
 

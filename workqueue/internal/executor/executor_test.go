@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/deque"
-	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/workqueue/internal/deque"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 

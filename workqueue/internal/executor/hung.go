@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 

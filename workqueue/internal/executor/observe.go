@@ -7,8 +7,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/observe"
-	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/internal/version"
 )
 

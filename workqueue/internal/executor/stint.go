@@ -3,7 +3,7 @@ package executor
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
 // stint is attempts that a worker makes in a row, and that are timed and counted as one: two looks at

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/turns"
+	"github.com/clatter-go/clatter/internal/test/kit/turns"
 )
 
 // nobody keeps no records: what is left is the executor.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/deque"
+	"github.com/clatter-go/clatter/workqueue/internal/deque"
 )
 
 const (

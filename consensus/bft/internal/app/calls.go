@@ -5,7 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 )
 
 // What one member can get from one block. Its further calls are answered Again. Together with

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/bugtest"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/bugtest"
 )
 
 func TestACommandThatPanicsIsLoggedAndDoesNotStopTheReplicas(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/command/permit"
 )
 
 const unavailable = "Byzantine mode does not offer this operation"

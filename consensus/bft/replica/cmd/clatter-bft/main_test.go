@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/bft"
-	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
-	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 )
 
 // patience bounds each wait. No test depends on anything being faster.

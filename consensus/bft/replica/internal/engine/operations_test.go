@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // startWith starts every replica with changed settings.

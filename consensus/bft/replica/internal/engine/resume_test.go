@@ -21,7 +21,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
-	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // stallAt is a height that leaves a new cluster time to connect.

@@ -1,0 +1,159 @@
+// Package hooks dispatches what a node does to the user's [observe.Hooks] and to the recorder of
+// the built-in metrics, which is called directly and so needs no allocation. It enforces the
+// rules of package observe, so that call sites only say what begins and ends.
+package hooks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/telemetry/audit"
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+)
+
+// Config describes the observers of one node.
+type Config struct {
+	Node     string
+	Site     string // that the calls go to; "" for the node's own cluster
+	Hooks    []observe.Hooks
+	Recorder *recorder.Recorder // also supplies classes, so it is required with Hooks
+	Version  func() int         // the cluster version without I/O; required with a Submit hook
+	Logger   *slog.Logger       // default slog.Default()
+
+	Audit func(ctx context.Context, act audit.Act, name string) // see Set.Audit
+}
+
+// Set is the observers of one node.
+type Set struct {
+	duration.Warner
+
+	cfg                               Config
+	locks, submits, attempts, leaders bool // some element of cfg.Hooks has that hook
+
+	second atomic.Bool // the cluster has reached version 2
+
+	lost    reporter // ends that no caller waits for
+	changes reporter // of the leader
+
+	mu     sync.Mutex // guards what follows
+	leader observe.Leader
+	warned map[string]time.Time // by hook, when its panic was last logged
+}
+
+// New returns the Set of a node. Close ends it.
+func New(cfg Config) *Set {
+	cfg.Hooks, cfg.Logger = slices.Clone(cfg.Hooks), cmp.Or(cfg.Logger, slog.Default())
+	s := &Set{cfg: cfg, leader: observe.Leader{Node: cfg.Node}, warned: map[string]time.Time{}}
+	s.Log = cfg.Logger
+	for _, h := range cfg.Hooks {
+		s.locks = s.locks || h.Wait != nil || h.Hold != nil
+		s.submits = s.submits || h.Submit != nil
+		s.attempts = s.attempts || h.Attempt != nil
+		s.leaders = s.leaders || h.Leader != nil
+	}
+	return s
+}
+
+// At returns a Set with the same observers, for calls to another site. Close ends it.
+func (s *Set) At(site string, version func() int) *Set {
+	cfg := s.cfg
+	cfg.Site, cfg.Version = site, version
+	return New(cfg)
+}
+
+// Audit reports an operator's act on name to the cluster's log.
+func (s *Set) Audit(ctx context.Context, act audit.Act, name string) {
+	if s.cfg.Audit != nil {
+		s.cfg.Audit(ctx, act, name)
+	}
+}
+
+// Source is implemented by the adapters through which a node hands its cluster to other
+// packages. That keeps the Set out of exported signatures.
+type Source interface{ Hooks() *Set }
+
+var none = New(Config{})
+
+// Of returns the Set of a [Source], and for anything else one without observers.
+func Of(cluster any) *Set {
+	if s, ok := cluster.(Source); ok {
+		return s.Hooks()
+	}
+	return none
+}
+
+// patience is how long Close waits for hooks.
+const patience = time.Second
+
+// Close waits until lost holds and leader changes are reported. Hooks that block are left behind
+// after a second, and the remaining reports follow when they return.
+func (s *Set) Close() {
+	late := time.NewTimer(patience)
+	defer late.Stop()
+	if !s.lost.wait(late.C) || !s.changes.wait(late.C) {
+		s.cfg.Logger.Warn("a hook has not returned and is left behind", "node", s.cfg.Node)
+	}
+}
+
+// Background calls fn on a goroutine that Close waits for. It is for ends that no caller waits for.
+func (s *Set) Background(fn func()) { s.lost.add(fn, false) }
+
+// guard calls a user's function. It logs a panic, at most once a minute for each kind of hook.
+func (s *Set) guard(hook string, fn func()) {
+	defer func() {
+		p := recover()
+		if p == nil {
+			return
+		}
+		s.mu.Lock()
+		last, ever := s.warned[hook]
+		quiet := ever && time.Since(last) < time.Minute
+		if !quiet {
+			s.warned[hook] = time.Now()
+		}
+		s.mu.Unlock()
+		if !quiet {
+			s.cfg.Logger.Error("a hook panicked", "node", s.cfg.Node, "hook", hook, "panic", display.Text(fmt.Sprint(p)), "stack", string(debug.Stack()))
+		}
+	}()
+	fn()
+}
+
+// finish calls the ends of a hook in reverse order.
+func (s *Set) finish(hook string, ends []func(error), err error) {
+	for i := len(ends) - 1; i >= 0; i-- {
+		s.guard(hook, func() { ends[i](err) })
+	}
+}
+
+// WithValues returns ctx with the values of from, which take precedence. The deadline, the
+// cancellation and its cause remain those of ctx. A nil from changes nothing.
+func WithValues(ctx, from context.Context) context.Context {
+	if from == nil {
+		return ctx
+	}
+	// WithoutCancel hides the value through which context.Cause and child contexts find their parent.
+	return &merged{Context: ctx, values: context.WithoutCancel(from)}
+}
+
+type merged struct {
+	context.Context
+	values context.Context
+}
+
+func (c *merged) Value(key any) any {
+	if v := c.values.Value(key); v != nil {
+		return v
+	}
+	return c.Context.Value(key)
+}

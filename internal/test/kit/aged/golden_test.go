@@ -1,0 +1,23 @@
+package aged_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/aged"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+func TestTheStateThatEachReleaseWroteIsReadWhole(t *testing.T) {
+	testsize.Medium(t)
+	for v := version.Third; v <= max(version.Released, version.Third); v++ {
+		t.Run(fmt.Sprint("v", v), func(t *testing.T) {
+			state, err := aged.Recorded(v)
+			require.NoError(t, err, "record the state of each release; see docs/testing.md")
+			requireReadWhole(t, state)
+		})
+	}
+}
