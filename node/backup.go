@@ -13,8 +13,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/version"
@@ -249,7 +249,7 @@ func (u *upload) Read(b []byte) (int, error) {
 // bring sends a backup under a session of its own. With that goes what the cluster has of it
 // if this is not all.
 func (a *Admin) bring(ctx context.Context, backup []byte) error {
-	s, err := a.node.sessions.Open(headroom.ForOperator(ctx), restoreLease)
+	s, err := a.node.sessions.Open(callctx.WithOperatorHeadroom(ctx), restoreLease)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -42,7 +42,7 @@ func (s *sharing) DoOnce(ctx context.Context, once command.OnceKey, op command.O
 		return res, err
 	}
 	s.mu.Lock()
-	s.batches = append(s.batches, sentBatch{len(batch.Parts), len(command.Encode(batch)), headroom.Of(ctx)})
+	s.batches = append(s.batches, sentBatch{len(batch.Parts), len(command.Encode(batch)), callctx.Headroom(ctx)})
 	s.mu.Unlock()
 	if !s.loseAnswers {
 		return res, err
@@ -98,7 +98,7 @@ func (s *sharing) together(calls ...*sharedSubmit) {
 	for _, c := range append([]*sharedSubmit{{queue: "first"}, {queue: "first"}, {queue: "second"}, {queue: "second"}}, calls...) {
 		q := s.open(c.queue, Config{})
 		wg.Go(func() {
-			ctx, cancel := context.WithCancel(headroom.With(s.t.Context(), c.headroom))
+			ctx, cancel := context.WithCancel(callctx.WithHeadroom(s.t.Context(), c.headroom))
 			defer cancel()
 			if c.timeout > 0 {
 				time.AfterFunc(c.timeout, cancel)

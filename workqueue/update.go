@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
@@ -33,7 +33,7 @@ func (q *Queue[T]) Reschedule(ctx context.Context, id TaskID, at time.Time) erro
 		return q.failed("reschedule a task of", check.Invalid("the time", "is zero; RunNow starts a task at once"))
 	}
 	now := time.Now()
-	return q.update(issued.With(ctx, now), "reschedule", id, &command.UpdateTask{Reschedule: true, Delay: uint64(max(at.Sub(now), 0))})
+	return q.update(callctx.WithIssueTime(ctx, now), "reschedule", id, &command.UpdateTask{Reschedule: true, Delay: uint64(max(at.Sub(now), 0))})
 }
 
 func (q *Queue[T]) update(ctx context.Context, what string, id TaskID, c *command.UpdateTask) error {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -84,7 +84,7 @@ func (all tasks) issue(ctx context.Context) context.Context {
 	if len(all) == 0 {
 		return ctx
 	}
-	return issued.With(ctx, all[len(all)-1].made)
+	return callctx.WithIssueTime(ctx, all[len(all)-1].made)
 }
 
 // taken tells each its id. A transaction with a OnceKey may be answered with what an earlier

@@ -41,9 +41,9 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -227,7 +227,7 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 		r.Failed = cmp.Or(err.Error(), "an error without a text") // "" is a success
 	}
 	// What has run is kept also when the caller is in a hurry, or the node leaves: as long as the lock is ours.
-	ours, cancel := whileLeased(headroom.ForWork(ctx), h)
+	ours, cancel := whileLeased(callctx.WithWorkHeadroom(ctx), h)
 	defer cancel()
 	return errors.Join(err, k.keep(ours, r, kv.Guard(h), kv.Retain(k.retain)))
 }

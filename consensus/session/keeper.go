@@ -16,8 +16,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/turn"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/suspend"
 )
 
@@ -142,7 +142,7 @@ func (k *Keeper) openDefault(ctx context.Context) (*Session, error) {
 		k.opening = nil
 	}()
 	// A node has only one, and cannot delete anything or raise a limit without it.
-	return k.start(headroom.ForOperator(ctx), terms{ttl: k.ttl}, true)
+	return k.start(callctx.WithOperatorHeadroom(ctx), terms{ttl: k.ttl}, true)
 }
 
 // MaxTTL is the longest TTL of a session. Who wants one that outlives everything renews a short
@@ -235,7 +235,7 @@ func (k *Keeper) request(ctx context.Context, t terms) (*Session, error) {
 	// Before the command leaves: a lease that is counted from the answer would outlast the
 	// one that the cluster counts.
 	sent := k.now()
-	res, err := k.Do(ctx, command.Cmd{Op: command.OpOpenSession, Headroom: headroom.Of(ctx), Body: command.Encode(&command.OpenSession{
+	res, err := k.Do(ctx, command.Cmd{Op: command.OpOpenSession, Headroom: callctx.Headroom(ctx), Body: command.Encode(&command.OpenSession{
 		TTL: uint64(t.ttl), Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Seal: first,
 	})})
 	switch {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 // ID names a session for ever. It prints as hex.
@@ -247,7 +247,7 @@ func (s *Session) DoAt(ctx context.Context, seq uint64, op command.Op, body comm
 // send sends a command and enters in the books what became of it. Once the session is left to
 // the next process only what is due goes out.
 func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.Result, error) {
-	cmd.Session, cmd.Headroom = s.id, headroom.Of(ctx)
+	cmd.Session, cmd.Headroom = s.id, callctx.Headroom(ctx)
 	// What whoever is told of the end would give back now is the next process's.
 	if left := s.sign(&cmd); left && !due {
 		return command.Result{Code: command.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)

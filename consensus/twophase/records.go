@@ -12,9 +12,9 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -91,7 +91,7 @@ func (r records) read(ctx context.Context) (map[string]record, error) {
 // noteLoss logs a heuristic outcome and adds it to the commit record, if there is one. The database's
 // evidence does not last, because it reuses transaction IDs.
 func (c *Coordinator) noteLoss(ctx context.Context, transaction, part string, why heuristicError) error {
-	ctx, cancel := context.WithTimeout(headroom.ForWork(ctx), grace)
+	ctx, cancel := context.WithTimeout(callctx.WithWorkHeadroom(ctx), grace)
 	defer cancel()
 	_, err := c.records.store.Txn(ctx, func(t *kv.Tx) error {
 		e, err := t.Get(c.records.key(transaction))

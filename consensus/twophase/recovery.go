@@ -13,8 +13,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
@@ -48,7 +48,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	}
 	var warned time.Time
 	for wait := patience; ; {
-		err := c.host.Election(Prefix+c.name).Run(headroom.ForWork(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, wait) })
+		err := c.host.Election(Prefix+c.name).Run(callctx.WithWorkHeadroom(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, wait) })
 		switch {
 		case ctx.Err() != nil:
 			return nil

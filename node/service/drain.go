@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 // drainNode is the Node of the record that marks an address as drained. No node can have this name.
@@ -30,7 +30,7 @@ func (c *Catalog) drain(ctx context.Context, name, addr, reason string) error {
 		return err
 	}
 	var value string
-	_, err := c.keys.Txn(headroom.ForOperator(ctx), func(tx *kv.Tx) error {
+	_, err := c.keys.Txn(callctx.WithOperatorHeadroom(ctx), func(tx *kv.Tx) error {
 		if reason == "" {
 			tx.Delete(mark.key())
 		} else {

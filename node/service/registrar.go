@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/callctx"
 )
 
 const (
@@ -99,7 +99,7 @@ func (g *registrar) run() {
 	for c.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
 		var s *session.Session
 		if s, err = c.host.Session(ctx, c.cfg.TTL); err == nil {
-			ctx = headroom.ForWork(ctx) // the next session replaces this one
+			ctx = callctx.WithWorkHeadroom(ctx) // the next session replaces this one
 			err = g.serve(s)
 		} else if !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
 			g.refuseAll(err)
@@ -203,7 +203,7 @@ func (g *registrar) commit(ctx context.Context, s *session.Session, batch []writ
 func (g *registrar) transact(ctx context.Context, s *session.Session, batch []write) error {
 	// A full cluster refuses new instances, but must learn that one is unhealthy.
 	if !slices.ContainsFunc(batch, func(w write) bool { return !w.update }) {
-		ctx = headroom.ForWork(ctx)
+		ctx = callctx.WithWorkHeadroom(ctx)
 	}
 	rev, err := g.catalog.keys.Txn(ctx, func(tx *kv.Tx) error {
 		for _, w := range batch {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
@@ -94,7 +94,7 @@ func (c *client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error
 		return command.Result{}, invalid("a command has %d bytes, and the limit is %d", len(k.body), maxCommand)
 	}
 	if cmd.Op.Timed() {
-		k.issued = issued.At(ctx)
+		k.issued = callctx.IssueTime(ctx)
 	}
 	if cmd.Op == command.OpKeepAlive && !flow.IsBarrier(&cmd) {
 		k.began = time.Now()

@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
-	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/readonly"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 )
@@ -268,7 +267,7 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 		cmd.Body = command.Encode(&open)
 	}
 	if cmd.Waited > 0 { // the client adds its own wait, and knows whether the cluster reads the field
-		ctx, cmd.Waited = issued.With(ctx, time.Now().Add(-time.Duration(min(cmd.Waited, 1<<62)))), 0
+		ctx, cmd.Waited = callctx.WithIssueTime(ctx, time.Now().Add(-time.Duration(min(cmd.Waited, 1<<62)))), 0
 	}
 	res, err := x.cluster.Do(ctx, cmd)
 	if err != nil {
@@ -319,7 +318,7 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 // cluster keeps its place, as for any slow watcher.
 func (x *executor) watch(ctx context.Context, f frame, j *job, filter bool) error {
 	var sent uint64
-	for u, err := range x.cluster.Watch(readonly.With(ctx), command.Topic(f.args[0]), string(f.body), command.Rev(f.args[1])) {
+	for u, err := range x.cluster.Watch(callctx.WithReadOnlyEvents(ctx), command.Topic(f.args[0]), string(f.body), command.Rev(f.args[1])) {
 		if err != nil {
 			return err
 		}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -171,7 +171,7 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 func (m *mirror) markUnsynced(ctx context.Context) error {
 	next := *m.cursor.Load()
 	if next.Synced { // the repair may be what frees a full store
-		ctx = headroom.ForWork(ctx)
+		ctx = callctx.WithWorkHeadroom(ctx)
 	}
 	next.Synced, next.Genesis = false, m.remote.client.Genesis()
 	return m.commit(ctx, nil, &next)

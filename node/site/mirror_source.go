@@ -10,9 +10,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
@@ -192,7 +192,7 @@ func (m *mirror) refuse(ctx context.Context, source sourceID) error {
 
 // decide stores a cursor that accepts or refuses a source, and removes any request to follow.
 func (m *mirror) decide(ctx context.Context, next *cursor) error {
-	_, err := m.local.Txn(headroom.ForWork(ctx), func(tx *kv.Tx) error {
+	_, err := m.local.Txn(callctx.WithWorkHeadroom(ctx), func(tx *kv.Tx) error {
 		tx.Put(MirrorPrefix+m.to, next.encode(), m.guard)
 		tx.Delete(next.FollowKey())
 		return nil

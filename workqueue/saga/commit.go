@@ -8,8 +8,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -90,7 +90,7 @@ func (d *driver[T]) save(ctx context.Context, called bool) error {
 			return err
 		case try == 0 && d.overdrawn.IsZero(): // the refusal may be brief
 		case !charged && d.overdraw():
-			ctx, charged = headroom.ForOperator(ctx), true
+			ctx, charged = callctx.WithOperatorHeadroom(ctx), true
 			continue
 		case !called:
 			return err

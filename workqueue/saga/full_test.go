@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
@@ -31,7 +31,7 @@ func backlog(t *testing.T, s *saga.Saga[string]) (runs int) {
 // useHeadroom leaves less than 1 KiB of the headroom for work, as a much larger backlog would.
 func useHeadroom(t *testing.T, n *node.Node) {
 	for i, size := 0, 1<<20; size >= 512; i++ {
-		if _, err := n.KV("filler/").Put(headroom.ForWork(t.Context()), fmt.Sprint(i), make([]byte, size)); err != nil {
+		if _, err := n.KV("filler/").Put(callctx.WithWorkHeadroom(t.Context()), fmt.Sprint(i), make([]byte, size)); err != nil {
 			require.ErrorIs(t, err, consensus.ErrOverloaded)
 			size /= 2
 		}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
@@ -247,14 +247,14 @@ func (in *Inspector) Run(ctx context.Context, saga, id string) (info RunInfo, er
 // Abort is [Saga.Abort] for the saga of that name.
 func (in *Inspector) Abort(ctx context.Context, saga, id, reason string) error {
 	return in.onRun(ctx, "abort", saga, id, func(s *store) error {
-		return s.audited(ctx, audit.AbortSaga, id, s.abort(headroom.ForOperator(ctx), id, reason, false))
+		return s.audited(ctx, audit.AbortSaga, id, s.abort(callctx.WithOperatorHeadroom(ctx), id, reason, false))
 	})
 }
 
 // Redrive is [Saga.Redrive] for the saga of that name.
 func (in *Inspector) Redrive(ctx context.Context, saga, id string) error {
 	return in.onRun(ctx, "redrive", saga, id, func(s *store) error {
-		return s.audited(ctx, audit.RedriveSaga, id, s.redrive(headroom.ForOperator(ctx), id))
+		return s.audited(ctx, audit.RedriveSaga, id, s.redrive(callctx.WithOperatorHeadroom(ctx), id))
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
@@ -25,7 +25,7 @@ func (in *Inspector) RedriveAll(ctx context.Context, saga string) (n int, err er
 		err = in.checkKnown(ctx, saga)
 	}
 	if err == nil {
-		n, err = s.redriveAll(headroom.ForWork(ctx))
+		n, err = s.redriveAll(callctx.WithWorkHeadroom(ctx))
 	}
 	if n > 0 {
 		s.hooks().Audit(ctx, audit.RedriveSaga, saga+"/*")
@@ -77,7 +77,7 @@ func (in *Inspector) SkipUndo(ctx context.Context, saga, id, step string) error 
 
 func (in *Inspector) skip(ctx context.Context, saga, id, step string, undo bool) error {
 	return in.onRun(ctx, "skip a step of", saga, id, func(s *store) error {
-		return s.audited(ctx, audit.SkipSagaStep, id, s.skip(headroom.ForOperator(ctx), id, step, undo))
+		return s.audited(ctx, audit.SkipSagaStep, id, s.skip(callctx.WithOperatorHeadroom(ctx), id, step, undo))
 	})
 }
 
@@ -111,6 +111,6 @@ func (s *store) skip(ctx context.Context, id, step string, undo bool) error {
 // effects of steps without an Undo remain. For a run that is done, the error is [ErrTooLate].
 func (in *Inspector) ForceUndo(ctx context.Context, saga, id, reason string) error {
 	return in.onRun(ctx, "abort", saga, id, func(s *store) error {
-		return s.audited(ctx, audit.ForceSagaUndo, id, s.abort(headroom.ForOperator(ctx), id, reason, true))
+		return s.audited(ctx, audit.ForceSagaUndo, id, s.abort(callctx.WithOperatorHeadroom(ctx), id, reason, true))
 	})
 }

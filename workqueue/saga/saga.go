@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
@@ -170,11 +170,11 @@ func (s *Saga[T]) result(op, id string, r *record, err error) (Run[T], error) {
 //
 // Errors: [ErrTooLate], [ErrNotFound], and those of [kv.KV.Txn].
 func (s *Saga[T]) Abort(ctx context.Context, id, reason string) error {
-	return s.store.audited(ctx, audit.AbortSaga, id, s.store.abort(headroom.ForWork(ctx), id, reason, false))
+	return s.store.audited(ctx, audit.AbortSaga, id, s.store.abort(callctx.WithWorkHeadroom(ctx), id, reason, false))
 }
 
 // Redrive lets a [Stuck] run continue in the direction it had, with all attempts of the call at which
 // it stopped. Errors: [ErrNotStuck], [ErrNotFound], and those of [kv.KV.Txn].
 func (s *Saga[T]) Redrive(ctx context.Context, id string) error {
-	return s.store.audited(ctx, audit.RedriveSaga, id, s.store.redrive(headroom.ForWork(ctx), id))
+	return s.store.audited(ctx, audit.RedriveSaga, id, s.store.redrive(callctx.WithWorkHeadroom(ctx), id))
 }

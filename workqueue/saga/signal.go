@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
@@ -32,7 +32,7 @@ const (
 // [*InvalidError] if the step takes no signal; [ErrNotFound]; and those of a transaction.
 func (s *Saga[T]) Signal(ctx context.Context, id, step, value string) error {
 	known := s.steps[step]
-	return s.store.signal(headroom.ForWork(ctx), id, step, value, knownWait{known.Signal, known.until})
+	return s.store.signal(callctx.WithWorkHeadroom(ctx), id, step, value, knownWait{known.Signal, known.until})
 }
 
 // until returns the result of Until for an encoded state, or the zero time. A worker reports the failures.
@@ -50,7 +50,7 @@ func (step Step[T]) until(encoded []byte) (due time.Time) {
 // Signal is [Saga.Signal] for the saga of that name.
 func (in *Inspector) Signal(ctx context.Context, saga, id, step, value string) error {
 	return in.onRun(ctx, "signal", saga, id, func(s *store) error {
-		return s.audited(ctx, audit.SignalSaga, id, s.signal(headroom.ForOperator(ctx), id, step, value, knownWait{}))
+		return s.audited(ctx, audit.SignalSaga, id, s.signal(callctx.WithOperatorHeadroom(ctx), id, step, value, knownWait{}))
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/handling"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
@@ -28,7 +28,7 @@ func (s *Saga[T]) Handle(ctx context.Context, w workqueue.Workers) error {
 	defer stop()
 	sweeper.Go(func() { s.store.sweepLoop(sweeping, s.queue) })
 	return s.queue.Handle(ctx, func(attempt context.Context, t *workqueue.Task[ticket]) error {
-		d := driver[T]{Saga: s, task: t, stopping: func() bool { return attempt.Err() != nil || ctx.Err() != nil || handling.Stopping(attempt) }}
+		d := driver[T]{Saga: s, task: t, stopping: func() bool { return attempt.Err() != nil || ctx.Err() != nil || callctx.HandlerStopping(attempt) }}
 		return d.drive(attempt)
 	}, w)
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 
@@ -205,7 +205,7 @@ func (g *Group) Delete(ctx context.Context) error {
 		keys = append(keys, e.Key) // specKey sorts last, so the group is listed until all is gone
 	}
 	for batch := range slices.Chunk(keys, kv.MaxOps-1) {
-		if _, err := g.store.Txn(headroom.ForOperator(ctx), func(tx *kv.Tx) error {
+		if _, err := g.store.Txn(callctx.WithOperatorHeadroom(ctx), func(tx *kv.Tx) error {
 			requireManage(tx)
 			for _, key := range batch {
 				tx.Delete(key)

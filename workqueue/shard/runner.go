@@ -14,8 +14,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -79,13 +79,13 @@ func (r *runner) run() {
 func (r *runner) own() error {
 	leave := r.w.acquiring.enter(r.ctx)
 	defer func() { leave() }()
-	return r.mutex.Do(headroom.ForWork(r.ctx), func(ctx context.Context, h *lock.Hold) error {
+	return r.mutex.Do(callctx.WithWorkHeadroom(r.ctx), func(ctx context.Context, h *lock.Hold) error {
 		err := r.term.confirm(ctx, r.w.Group)
 		leave()
 		s := &Shard{group: r.w.Group, name: r.name, created: r.created, term: r.term, hold: h}
 		if err == nil && (r.term.count == 0 || s.Token() > r.term.shift.Floor) { // see term.refresh
 			r.report(trouble{})
-			r.supervise(headroom.Without(ctx), s)
+			r.supervise(callctx.WithoutHeadroom(ctx), s)
 		}
 		leave = r.w.releasing.enter(h.Context())
 		return err

@@ -8,9 +8,9 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
 
@@ -60,7 +60,7 @@ func (s *Shard) Guard() consensus.Guard { return s.hold.Guard() }
 // the lease. Errors: [lock.ErrStaleToken] if the ownership has ended, [ErrNotFound] if a named shard
 // was removed, even if it has been added again, and those of [kv.KV.Put].
 func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
-	ctx, cancel := context.WithCancelCause(headroom.ForWork(ctx))
+	ctx, cancel := context.WithCancelCause(callctx.WithWorkHeadroom(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(s.term.session.Context(), func() { cancel(lock.ErrStaleToken) })()
 	_, err := s.group.store.Txn(ctx, func(tx *kv.Tx) error {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
@@ -122,7 +122,7 @@ func (g *Group) Undrain(ctx context.Context, node string) error {
 func (g *Group) steer(ctx context.Context, act audit.Act, object string, fn func(*state, *kv.Tx) error) error {
 	s, err := g.read(ctx, stateDir)
 	if err == nil {
-		err = g.commit(headroom.ForOperator(ctx), func(tx *kv.Tx) error { return fn(s, tx) })
+		err = g.commit(callctx.WithOperatorHeadroom(ctx), func(tx *kv.Tx) error { return fn(s, tx) })
 	}
 	return g.audited(ctx, act, g.name+"/"+object, err)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -42,7 +42,7 @@ var errTokenUnknown = errors.New("the lock with the lowest token is changing han
 // withShift runs a transaction on the group's tokenShift, which is the zero value if there is none. Its key
 // is the group's prefix without the last slash, and the transaction's keys are relative to [Prefix].
 func (g *Group) withShift(ctx context.Context, fn func(tx *kv.Tx, shift tokenShift) error) (kv.Rev, error) {
-	return g.host.KV(Prefix).Txn(headroom.ForOperator(ctx), func(tx *kv.Tx) error {
+	return g.host.KV(Prefix).Txn(callctx.WithOperatorHeadroom(ctx), func(tx *kv.Tx) error {
 		var shift tokenShift
 		e, err := tx.Get(g.segment)
 		switch {
@@ -128,7 +128,7 @@ func (t *term) refresh(g *Group, last []lock.Token) (lock.Token, error) {
 	if len(info.Holders) > 0 && g.isOpen(t.ctx, info.Holders[0].Session) { // a restore ends all sessions
 		return info.Holders[0].Token - 1, nil
 	}
-	err = m.Do(headroom.ForWork(t.ctx), func(_ context.Context, h *lock.Hold) error {
+	err = m.Do(callctx.WithWorkHeadroom(t.ctx), func(_ context.Context, h *lock.Hold) error {
 		lowest = h.Token() - 1
 		return nil
 	}, lock.WithSession(t.session), lock.NoWait())

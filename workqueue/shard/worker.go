@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/lag"
 )
 
@@ -139,7 +139,7 @@ func (w *worker) join() (*session.Session, error) {
 	if s = w.catchUp(w.active, s.specRev); s.err != nil {
 		return nil, s.err
 	}
-	ctx := headroom.ForWork(w.active)
+	ctx := callctx.WithWorkHeadroom(w.active)
 	own, err := w.keeper.Default(ctx)
 	if err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (w *worker) join() (*session.Session, error) {
 
 // serve takes part in the group until the session is lost or all shards are handed over.
 func (w *worker) serve(sess *session.Session) {
-	ctx, cancel := context.WithCancel(headroom.ForOperator(sess.Context()))
+	ctx, cancel := context.WithCancel(callctx.WithOperatorHeadroom(sess.Context()))
 	var duties sync.WaitGroup
 	duties.Go(func() { w.announce(ctx, sess) })
 	duties.Go(func() { (&planner{worker: w}).run(ctx) })

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/issued"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 // the zero time if it cannot have any.
 func issuedAt(ctx context.Context, op command.Op) time.Time {
 	if op.Timed() {
-		return issued.At(ctx)
+		return callctx.IssueTime(ctx)
 	}
 	return time.Time{}
 }

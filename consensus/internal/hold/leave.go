@@ -7,8 +7,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/handling"
 )
 
 // errRefused is the error of a request that a leaving node does not admit.
@@ -99,7 +99,7 @@ func (h *Hold) Abandon() {
 }
 
 // InHandler reports whether a task handler that has not returned took the hold.
-func (h *Hold) InHandler() bool { return handling.Running(h.values) }
+func (h *Hold) InHandler() bool { return callctx.HandlerRunning(h.values) }
 
 // InUse reports whether a function runs under the hold, or took it and has not returned.
 func (h *Hold) InUse() bool { return h.running() || insideRunning(h.values, h.sess.Keeper()) }
@@ -134,7 +134,7 @@ func insideRunning(ctx context.Context, k *session.Keeper) bool {
 			return true
 		}
 	}
-	return handling.Running(ctx)
+	return callctx.HandlerRunning(ctx)
 }
 
 // refusing returns the channel that is closed when the node leaves and does not admit r.

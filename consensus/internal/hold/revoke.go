@@ -9,10 +9,10 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
-	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 // Wanted takes the news that somebody wants the hold back.
@@ -114,7 +114,7 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 	h.sess.Await(h.seq, h.space, h.name) // or a revocation meanwhile would find nobody
 	h.detach()
 	h.end(ErrReleased)
-	res, err := h.sess.Do(headroom.ForWork(ctx), command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
+	res, err := h.sess.Do(callctx.WithWorkHeadroom(ctx), command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
 	session.OnRetry(err, func(command.Result) (any, error) { return nil, ErrReleased })
 	if err == nil && res.Code == command.StaleToken {
 		err = ErrLost

@@ -14,8 +14,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/readonly"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -315,7 +315,7 @@ func (a *audience) tell(out []byte, l *listener) ([]byte, error) {
 type near struct {
 	sub    *subscription
 	bell   mailbox.Signal
-	shares bool // its consumer needs no copies; see package readonly
+	shares bool // its consumer needs no copies; see callctx.WithReadOnlyEvents
 }
 
 // Watch starts a watch at this replica. A replica that needs longer than protocol.MarkTimeout for
@@ -323,7 +323,7 @@ type near struct {
 func (v *Voter) Watch(ctx context.Context, w protocol.WatchRequest) (protocol.Subscription, error) {
 	ctx, done := context.WithTimeout(ctx, protocol.MarkTimeout)
 	defer done()
-	n := &near{bell: mailbox.NewSignal(), shares: readonly.Is(ctx)}
+	n := &near{bell: mailbox.NewSignal(), shares: callctx.ReadOnlyEvents(ctx)}
 	var err error
 	n.sub, err = v.subscribe(ctx, w, n.bell.Notify)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -45,7 +45,7 @@ func (d *Queue) AddCron(ctx context.Context, name string, s queuetype.Schedule, 
 
 // RemoveCron ends a schedule in the whole cluster.
 func (d *Queue) RemoveCron(ctx context.Context, name string) error {
-	res, err := d.engine.Ledger.Do(headroom.ForOperator(ctx), command.OpCron, &command.Cron{Queue: d.Name, Name: name, Remove: true})
+	res, err := d.engine.Ledger.Do(callctx.WithOperatorHeadroom(ctx), command.OpCron, &command.Cron{Queue: d.Name, Name: name, Remove: true})
 	session.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
 	if err == nil {
 		err = refused(res)

@@ -11,10 +11,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/headroom"
-	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
@@ -185,7 +184,7 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 		return nil, err
 	}
 	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]command.TaskSpec, len(specs)), once: named(d.Name, once, specs)}
-	s.made, s.headroom = time.Now(), headroom.Of(ctx)
+	s.made, s.headroom = time.Now(), callctx.Headroom(ctx)
 	for i := range specs {
 		s.tasks[i] = ledgerTask(&specs[i], s.made)
 		s.size += sizeOf(&s.tasks[i])
@@ -382,7 +381,7 @@ func (d *Queue) flyAlone(f *flight, pieces ...[]*submission) {
 // refusal is of the whole command, so halves of it may still be accepted.
 func (d *Queue) fly(ctx context.Context, subs []*submission) {
 	least, most := headrooms(subs)
-	if err := d.settings(headroom.With(ctx, most)); err != nil {
+	if err := d.settings(callctx.WithHeadroom(ctx, most)); err != nil {
 		if ctx.Err() != nil { // the settings may have been made, the tasks were not sent
 			err = d.engine.Ledger.Unserved(ctx)
 		}
@@ -391,7 +390,7 @@ func (d *Queue) fly(ctx context.Context, subs []*submission) {
 	}
 	now := time.Now()
 	all := command.Submit{Queue: d.Name, Tasks: appendTasks(nil, subs, now)}
-	r := d.engine.submit(issued.With(headroom.With(ctx, least), now), subs[0].once, &all)
+	r := d.engine.submit(callctx.WithIssueTime(callctx.WithHeadroom(ctx, least), now), subs[0].once, &all)
 	if r.err == nil && len(subs) > 1 {
 		if code := r.results[0].Code; mayConcernOneCaller(code) || code == command.WindowFull && least < most {
 			d.fly(ctx, subs[:len(subs)/2])

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -70,7 +70,7 @@ func (l *lease) keep() {
 	for pause := 50 * time.Millisecond; ; {
 		// A bounded try, so that the log says now and then what is in the way.
 		ctx, cancel := e.RequestContext(e.Ctx, 10*time.Second)
-		c, err := e.Ledger.Open(headroom.ForWork(ctx), l.ttl)
+		c, err := e.Ledger.Open(callctx.WithWorkHeadroom(ctx), l.ttl)
 		cancel()
 		l.refusal.note(err)
 		if err != nil {

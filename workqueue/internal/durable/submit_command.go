@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/headroom"
-	"github.com/clatter-go/clatter/internal/issued"
 )
 
 // attempt is the context of the flights that share a command. It is cancelled when none of them has a
@@ -152,7 +151,7 @@ func (e *Engine) flyTogether(all []*flight, size int) {
 		return
 	}
 	now := time.Now()
-	r := e.submit(issued.With(headroom.With(a.ctx, joined[0].subs[0].headroom), now), command.OnceKey{}, submitBody(joined, size, now))
+	r := e.submit(callctx.WithIssueTime(callctx.WithHeadroom(a.ctx, joined[0].subs[0].headroom), now), command.OnceKey{}, submitBody(joined, size, now))
 	for i, f := range joined {
 		d := f.queue
 		if r.err == nil && len(f.subs) > 1 && mayConcernOneCaller(r.results[i].Code) {

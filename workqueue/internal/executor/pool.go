@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/handling"
-	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -59,7 +58,7 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	// Workers.Drain to finish what they have begun.
 	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer end(nil)
-	handlers, returned := handling.Begin(headroom.ForWork(handlers), e.Draining)
+	handlers, returned := callctx.BeginHandlers(callctx.WithWorkHeadroom(handlers), e.Draining)
 	defer returned()
 	if w.single {
 		handlers = context.WithValue(handlers, poolDoneKey{}, handlers.Done())
