@@ -174,7 +174,7 @@ func (s *spec) check(m Mode) error {
 		}
 		return nil
 	}
-	var errs []error
+	errs := make([]error, 0, 8) // on the stack
 	if s.Priority < 0 || s.Priority > 9 {
 		errs = append(errs, check.Invalid("Priority", "is %d, not 0 to 9", s.Priority))
 	}

@@ -29,28 +29,28 @@ func Retrying(fsys FS, wait func(err error, retries int) bool) FS {
 // retrier is the wait function of [Retrying].
 type retrier func(error, int) bool
 
-// do repeats op during any shortage.
-func (wait retrier) do(op func() error) error {
+// repeat reports whether to repeat an operation that ended with err. One that takes space is not
+// repeated on a full disk.
+func (wait retrier) repeat(err error, retries int, grows bool) bool {
+	return IsShortage(err) && (!grows || !IsFull(err)) && wait(err, retries)
+}
+
+// The values of grows.
+const takesSpace, takesNoSpace = true, false
+
+// retried repeats op during a shortage.
+func retried[T any](wait retrier, grows bool, op func() (T, error)) (T, error) {
 	for retries := 0; ; retries++ {
-		if err := op(); !IsShortage(err) || !wait(err, retries) {
-			return err
+		if result, err := op(); !wait.repeat(err, retries, grows) {
+			return result, err
 		}
 	}
 }
 
-// grow repeats op during any shortage but a full disk.
-func (wait retrier) grow(op func() error) error {
-	return retrier(func(err error, retries int) bool { return !IsFull(err) && wait(err, retries) }).do(op)
-}
-
-// retried is do or grow for an operation with a result.
-func retried[T any](retry func(func() error) error, op func() (T, error)) (T, error) {
-	var result T
-	err := retry(func() (err error) {
-		result, err = op()
-		return err
-	})
-	return result, err
+// do is retried for an operation without a result.
+func (wait retrier) do(grows bool, op func() error) error {
+	_, err := retried(wait, grows, func() (struct{}, error) { return struct{}{}, op() })
+	return err
 }
 
 // retryFS leaves Lock as it is, which must not wait.
@@ -67,40 +67,40 @@ func (r retryFS) file(f File, err error) (File, error) {
 }
 
 func (r retryFS) Create(name string) (File, error) {
-	return r.file(retried(r.wait.grow, func() (File, error) { return r.FS.Create(name) }))
+	return r.file(retried(r.wait, takesSpace, func() (File, error) { return r.FS.Create(name) }))
 }
 
 func (r retryFS) Open(name string) (File, error) {
-	return r.file(retried(r.wait.do, func() (File, error) { return r.FS.Open(name) }))
+	return r.file(retried(r.wait, takesNoSpace, func() (File, error) { return r.FS.Open(name) }))
 }
 
 func (r retryFS) openToRead(name string) (File, error) {
-	return r.file(retried(r.wait.do, func() (File, error) { return OpenToRead(r.FS, name) }))
+	return r.file(retried(r.wait, takesNoSpace, func() (File, error) { return OpenToRead(r.FS, name) }))
 }
 
 func (r retryFS) Rename(from, to string) error {
-	return r.wait.grow(func() error { return r.FS.Rename(from, to) })
+	return r.wait.do(takesSpace, func() error { return r.FS.Rename(from, to) })
 }
 
 func (r retryFS) Remove(name string) error {
-	return r.wait.do(func() error { return r.FS.Remove(name) })
+	return r.wait.do(takesNoSpace, func() error { return r.FS.Remove(name) })
 }
 
 func (r retryFS) List(dir string) ([]string, error) {
-	return retried(r.wait.do, func() ([]string, error) { return r.FS.List(dir) })
+	return retried(r.wait, takesNoSpace, func() ([]string, error) { return r.FS.List(dir) })
 }
 
 func (r retryFS) MkdirAll(dir string) error {
-	return r.wait.grow(func() error { return r.FS.MkdirAll(dir) })
+	return r.wait.do(takesSpace, func() error { return r.FS.MkdirAll(dir) })
 }
 
 // SyncDir needs a descriptor. Unlike the bytes of a file, names are not dropped by a sync that fails.
 func (r retryFS) SyncDir(dir string) error {
-	return r.wait.do(func() error { return r.FS.SyncDir(dir) })
+	return r.wait.do(takesNoSpace, func() error { return r.FS.SyncDir(dir) })
 }
 
 func (r retryFS) Stat(name string) (Info, error) {
-	return retried(r.wait.do, func() (Info, error) { return r.FS.Stat(name) })
+	return retried(r.wait, takesNoSpace, func() (Info, error) { return r.FS.Stat(name) })
 }
 
 // retryFile leaves Sync and Close as they are.
@@ -110,19 +110,19 @@ type retryFile struct {
 }
 
 func (f retryFile) ReadAt(b []byte, off int64) (int, error) {
-	return retried(f.wait.do, func() (int, error) { return f.File.ReadAt(b, off) })
+	return retried(f.wait, takesNoSpace, func() (int, error) { return f.File.ReadAt(b, off) })
 }
 
 func (f retryFile) WriteAt(b []byte, off int64) (int, error) {
-	return retried(f.wait.grow, func() (int, error) { return f.File.WriteAt(b, off) })
+	return retried(f.wait, takesSpace, func() (int, error) { return f.File.WriteAt(b, off) })
 }
 
 func (f retryFile) Truncate(bytes int64) error {
-	return f.wait.grow(func() error { return f.File.Truncate(bytes) })
+	return f.wait.do(takesSpace, func() error { return f.File.Truncate(bytes) })
 }
 
 func (f retryFile) Preallocate(bytes int64) error {
-	return f.wait.grow(func() error { return f.File.Preallocate(bytes) })
+	return f.wait.do(takesSpace, func() error { return f.File.Preallocate(bytes) })
 }
 
-func (f retryFile) Size() (int64, error) { return retried(f.wait.do, f.File.Size) }
+func (f retryFile) Size() (int64, error) { return retried(f.wait, takesNoSpace, f.File.Size) }

@@ -55,8 +55,7 @@ func (v *Voter) persister(ctx context.Context) {
 func (v *Voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.Message, error) {
 	for {
 		responses, err := replica.Persist(v.log, msgs)
-		var full *wal.FullError
-		if !errors.As(err, &full) {
+		if _, full := errors.AsType[*wal.FullError](err); !full {
 			return responses, err
 		}
 		v.host.StorageWaits("the log", err)

@@ -47,11 +47,11 @@ func TestOperationsKeepTheirAllocationCounts(t *testing.T) {
 			require.NoError(t, err)
 			return repeat(t, func() error { _, err := keys.Get(t.Context(), "k"); return err })
 		}},
-		{"write", 330, 300, func(t *testing.T, n *node.Node) func(int) {
+		{"write", 315, 300, func(t *testing.T, n *node.Node) func(int) {
 			keys, value := n.KV(""), make([]byte, 256)
 			return repeat(t, func() error { _, err := keys.Put(t.Context(), "k", value); return err })
 		}},
-		{"lock and unlock", 663, 300, func(t *testing.T, n *node.Node) func(int) {
+		{"lock and unlock", 633, 300, func(t *testing.T, n *node.Node) func(int) {
 			mutex := n.Mutex("m")
 			return repeat(t, func() error {
 				held, err := mutex.Lock(t.Context())
@@ -61,7 +61,7 @@ func TestOperationsKeepTheirAllocationCounts(t *testing.T) {
 				return held.Unlock(t.Context())
 			})
 		}},
-		{"durable task", 586, 300, func(t *testing.T, n *node.Node) func(int) {
+		{"durable task", 559, 300, func(t *testing.T, n *node.Node) func(int) {
 			one := tasks(t, n, "q", workqueue.Config{}, payload)
 			return repeat(t, func() error { one(1); synctest.Wait(); return nil })
 		}},

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -191,5 +192,5 @@ func (f *flight) land() {
 	if f.expected[0].entries {
 		f.entries--
 	}
-	f.expected = f.expected[1:]
+	f.expected = slices.Delete(f.expected, 0, 1)
 }

@@ -198,8 +198,10 @@ func (t *Table) settled(x *task, how command.TaskState, err string, value []byte
 
 // announce tells those who wait for a task how it has ended.
 func (t *Table) announce(a *table.Step, x *task) {
-	result := x.result()
-	a.Publish(command.Event{Kind: command.EventTask, Name: x.queue.settings.Queue, N: uint64(x.id), Last: true, Body: command.Encode(&result)})
+	// Not command.Encode, which moves the result and the coder to the heap.
+	result, body := x.result(), codec.Writer(make([]byte, 0, 64), 0)
+	result.Fields(&body)
+	a.Publish(command.Event{Kind: command.EventTask, Name: x.queue.settings.Queue, N: uint64(x.id), Last: true, Body: body.Written()})
 }
 
 // bury keeps a finished task for as long as finished ones are kept, and lets the
