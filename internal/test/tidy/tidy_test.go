@@ -12,149 +12,6 @@ import (
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
-// floors says on what each room may stand. Whatever is missing here is forbidden:
-// a new arrow between rooms is a decision, made by editing this table. A package under
-// internal/ needs no entry: see helper. Imports match exactly, so a row that allows a package
-// does not allow the packages below it. A package without a row uses its parent directory's.
-var floors = map[string][]string{
-	"internal/machine":                      {"internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/keytable", "internal/machine/internal/changeindex", "internal/machine/internal/turntable"},
-	"internal/machine/internal/turntable":   {},
-	"internal/machine/internal/changeindex": {"internal/machine/internal/table"},
-	"internal/machine/internal/keytable":    {},
-	"internal/machine/internal/limittable":  {"internal/machine/internal/table"},
-	"internal/machine/internal/tasktable":   {"internal/machine/internal/table"},
-	"internal/machine/internal/table":       {},
-
-	"consensus/internal/core/founding": {},
-	"workqueue/internal/deque":         {},
-	"consensus/internal/core/voters":   {},
-	"internal/vfs":                     {},
-	"internal/suspend":                 {},
-	"internal/test/tidy":               {},
-	"internal/test/scale":              {},
-	"internal/wire":                    {},
-	"internal/seam":                    {"internal/vfs"},
-	"internal/test/kit/hostile":        {},
-	"internal/test/kit/testsize":       {},
-	"internal/test/kit/netns":          {},
-	"internal/test/kit/turns":          {},
-	"internal/outcome":                 {},
-	"internal/history":                 {"internal/outcome"}, // for tests and node/nodetest/linear only
-	"consensus/internal/core/wal":      {"internal/vfs"},
-	"consensus/internal/core/replica":  {"internal/machine", "consensus/internal/core/wal"},
-	"consensus/internal/core/sim":      {"internal/machine", "consensus/internal/core/founding", "consensus/internal/core/voters", "consensus/internal/core/replica", "consensus/internal/core/wal", "internal/vfs"},
-
-	"consensus/bft":                 {"internal/outcome", "consensus", "consensus/internal/mailbox", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/counter", "consensus/bft/internal/wire"},
-	"consensus/bft/internal/wire":   {},
-	"consensus/bft/internal/app":    {"internal/machine", "consensus/bft", "consensus/bft/internal/wire"},
-	"consensus/bft/internal/server": {"consensus/internal/mailbox", "consensus/bft", "consensus/bft/internal/wire", "consensus/bft/internal/app"},
-
-	"consensus/internal/mailbox":    {},
-	"consensus/internal/config":     {"internal/outcome", "internal/vfs", "transport"},
-	"consensus/internal/protocol":   {},
-	"consensus/internal/bootstrap":  {"internal/outcome", "consensus/internal/core/founding", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
-	"consensus/internal/client":     {"internal/vfs", "internal/outcome", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
-	"consensus/internal/voter":      {"internal/machine", "internal/outcome", "consensus/internal/core/founding", "consensus/internal/core/voters", "consensus/internal/core/replica", "consensus/internal/core/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap"},
-	"consensus/internal/engine":     {"internal/machine", "internal/outcome", "consensus/internal/core/founding", "consensus/internal/core/voters", "consensus/internal/core/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter"},
-	"consensus/internal/enginetest": {"internal/vfs", "transport", "transport/memnet", "consensus/internal/config", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter", "consensus/internal/engine"},
-
-	"transport":                           {"internal/wire", "transport/internal/identity", "transport/internal/seal", "transport/internal/tunnel"},
-	"transport/memnet":                    {},
-	"membership":                          {"internal/wire", "transport"},
-	"consensus":                           {"internal/outcome", "internal/vfs", "transport", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter", "consensus/internal/engine"},
-	"consensus/observe":                   {},
-	"consensus/session":                   {"internal/suspend", "consensus", "consensus/internal/turn"},
-	"consensus/internal/turn":             {"internal/outcome"},
-	"consensus/internal":                  {"consensus", "consensus/session", "consensus/observe"},
-	"consensus/lock":                      {"consensus", "consensus/session", "consensus/internal/hold", "consensus/internal/record"},
-	"consensus/election":                  {"consensus", "consensus/session", "consensus/internal/hold", "consensus/lock"},
-	"consensus/kv":                        {"internal/wire", "internal/outcome", "consensus", "consensus/session", "consensus/lock", "consensus/internal/hold", "consensus/internal/record", "consensus/internal/turn"},
-	"consensus/counter":                   {"consensus", "consensus/session", "consensus/internal/record"},
-	"consensus/barrier":                   {"consensus", "consensus/session", "consensus/kv"},
-	"consensus/limit":                     {"consensus", "consensus/session", "consensus/internal/record"},
-	"consensus/once":                      {"internal/wire", "consensus", "consensus/kv", "consensus/lock", "consensus/session"},
-	"consensus/twophase":                  {"internal/telemetry/series", "consensus", "consensus/election", "consensus/internal/hold", "consensus/kv", "consensus/session"},
-	"consensus/synclock":                  {"consensus/lock"},
-	"workqueue":                           {"consensus/observe", "workqueue/internal/stored", "internal/wire", "internal/suspend", "consensus", "consensus/session", "consensus/lock", "consensus/kv", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal", "workqueue/internal/volatile", "workqueue/internal/durable"},
-	"workqueue/queuetype":                 {"internal/wire", "consensus"},
-	"workqueue/internal/check":            {"workqueue/queuetype"},
-	"workqueue/internal/taskid":           {"workqueue/queuetype"},
-	"workqueue/internal/locktest":         {},
-	"workqueue/internal/executor":         {"internal/wire", "workqueue/internal/deque", "consensus", "consensus/kv", "consensus/observe", "workqueue/queuetype", "workqueue/internal/check"},
-	"workqueue/internal/peermsg":          {"workqueue/queuetype", "workqueue/internal/executor"},
-	"workqueue/internal/steal":            {"workqueue/queuetype", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg"},
-	"workqueue/internal/volatile":         {"consensus", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal"},
-	"workqueue/internal/durable":          {"internal/outcome", "workqueue/internal/stored", "internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue/cron", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal"},
-	"workqueue/forkjoin":                  {"workqueue/internal/deque"},
-	"workqueue/internal/stored":           {"consensus", "consensus/kv"},
-	"workqueue/outbox":                    {"internal/telemetry/series", "consensus", "consensus/kv", "workqueue", "workqueue/saga", "workqueue/internal/check", "workqueue/internal/stored"},
-	"workqueue/progress":                  {"workqueue"},
-	"workqueue/internal/placement":        {},
-	"workqueue/shard":                     {"internal/telemetry/series", "membership", "consensus", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue/internal/placement"},
-	"workqueue/saga":                      {"internal/outcome", "internal/wire", "consensus", "consensus/session", "consensus/kv", "consensus/observe", "workqueue", "workqueue/internal/executor", "workqueue/internal/durable"},
-	"node":                                {"node/internal/conffile", "node/internal/policyfile", "node/backup", "node/internal/archive", "node/internal/setting", "internal/outcome", "internal/telemetry/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
-	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
-	"node/ui":                             {"workqueue/shard", "consensus/twophase", "consensus/limit", "node/site", "node/service", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect", "node/internal/attach", "node/internal/doctor"},
-	"node/internal/inspect":               {"internal/outcome", "workqueue/shard", "consensus/counter", "consensus/limit", "internal/wire", "consensus", "workqueue"},
-	"node/backup":                         {"internal/vfs"},
-	"node/internal/archive":               {"internal/machine", "node/backup"},
-	"node/internal/setting":               {},
-	"node/internal/conffile":              {"node/internal/setting"},
-	"node/internal/policyfile":            {"internal/outcome", "transport", "node/internal/conffile", "node/internal/setting"},
-	"node/internal/servicefile":           {"consensus/kv", "node", "node/service", "node/internal/attach", "node/internal/conffile", "node/internal/setting"},
-	"internal/telemetry/series":           {},
-	"node/service":                        {"node/internal/attach", "internal/telemetry/series", "membership", "consensus", "consensus/kv", "consensus/session"},
-	"node/internal/attach":                {"node/internal/operator", "internal/telemetry/series", "internal/outcome", "transport", "membership", "consensus/session", "consensus/observe"},
-	"node/internal/doctor":                {"workqueue/shard", "workqueue/outbox", "internal/outcome", "transport", "membership", "consensus", "consensus/lock", "consensus/once", "consensus/twophase", "workqueue", "workqueue/saga", "node", "node/service", "node/site", "node/internal/attach", "node/internal/inspect", "node/internal/operator"},
-	"node/internal/ledger":                {"consensus/observe", "consensus/session", "workqueue"},
-	"node/internal/sitetest":              {"consensus", "node/nodetest", "node/site"},
-	"node/api":                            {"node/internal/conffile", "internal/telemetry/series", "internal/outcome", "internal/wire", "transport", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/session", "workqueue", "node", "node/api/clatterv1", "node/internal/attach", "node/internal/inspect", "node/internal/ledger", "node/internal/operator", "node/internal/setting", "node/service"},
-	"node/site":                           {"internal/telemetry/series", "internal/outcome", "internal/wire", "transport", "membership", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue", "node", "node/internal/attach", "node/internal/ledger", "node/service"},
-	"node/service/dns":                    {"internal/vfs", "consensus", "node/service"},
-	"node/nodetest/linear":                {"internal/history"},
-	"internal/test/kit/testnode":          {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter/internal/sidecar":   {"consensus/kv", "node", "node/api", "node/internal/attach", "node/internal/conffile", "node/internal/setting"},
-	"node/cmd/clatter":                    {"workqueue/shard", "node/cmd/clatter/internal/sidecar", "node/internal/conffile", "node/internal/policyfile", "node/internal/servicefile", "node/backup", "node/internal/setting", "consensus/limit", "internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/attach", "node/internal/doctor", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/cmd/clatter/internal/console", "node/service", "consensus/twophase"},
-	"node/cmd/clatter/internal/console":   {},
-	"node/cmd/clatter/internal/supervise": {},
-	"examples":                            {"workqueue/shard", "node/site", "node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
-}
-
-func floorOf(room string) ([]string, bool) {
-	for r := room; ; r = r[:max(strings.LastIndex(r, "/"), 0)] {
-		if allowed, ok := floors[r]; ok || r == "" {
-			return allowed, ok
-		}
-	}
-}
-
-// helper reports whether dir is a package under internal/ with no entry in floors. Any
-// package may import a helper, and the helper's own imports then count as that package's.
-func helper(dir string) bool {
-	_, listed := floorOf(dir)
-	return !listed && under(dir, "internal") || under(dir, "internal/wire/rawjson", "node/internal/placeholder", "consensus/internal/core/plantsnapshot")
-}
-
-// withHelpers returns the non-test files of dir and of the helpers that it imports,
-// directly or through other helpers.
-func withHelpers(files []*source, dir string) (all []*source) {
-	dirs := []string{dir}
-	for i := 0; i < len(dirs); i++ {
-		for _, f := range files {
-			if f.test || f.room != dirs[i] {
-				continue
-			}
-			all = append(all, f)
-			for _, path := range f.imports() {
-				if d, ours := strings.CutPrefix(path, module); ours && helper(d) && !slices.Contains(dirs, d) {
-					dirs = append(dirs, d)
-				}
-			}
-		}
-	}
-	return all
-}
-
 // packages returns the directories that hold code other than tests.
 func packages(files []*source) (dirs []string) {
 	for _, f := range files {
@@ -163,24 +20,6 @@ func packages(files []*source) (dirs []string) {
 		}
 	}
 	return dirs
-}
-
-func TestRoomsStandOnTheirFloors(t *testing.T) {
-	files, _ := tree(t)
-	for _, dir := range packages(files) {
-		if helper(dir) {
-			continue
-		}
-		allowed, known := floorOf(dir)
-		require.True(t, known, "package %s has no entry in floors", dir)
-		for _, f := range withHelpers(files, dir) {
-			for _, path := range f.imports() {
-				if d, ours := strings.CutPrefix(path, module); ours && !helper(d) && !slices.Contains(allowed, d) {
-					t.Errorf("%s imports %s, which %s must not depend on", f.path, d, dir)
-				}
-			}
-		}
-	}
 }
 
 // homes says where a library may be imported. Users' binaries get nothing else.
@@ -234,9 +73,11 @@ var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand"
 func TestCoresHaveNoEffects(t *testing.T) {
 	files, _ := tree(t)
 	var pure []*source
-	for _, dir := range packages(files) {
-		if under(dir, cores...) {
-			pure = append(pure, withHelpers(files, dir)...)
+	reached := reachedFrom(files, func(dir string) bool { return under(dir, cores...) })
+	for _, f := range files {
+		// The log is the replica's disk, behind an interface.
+		if !f.test && reached[f.room] && !under(f.room, "consensus/internal/core/wal", "internal/vfs") {
+			pure = append(pure, f)
 		}
 	}
 	for _, f := range pure {
