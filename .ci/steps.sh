@@ -92,7 +92,7 @@ readme_tests() {
 tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
 
 # These packages are single-threaded, or do their work in other processes.
-sequential='/internal/(sim|sim/planted|forming/explore|machine|founding|voters|replica|tidy|doccheck)$'
+sequential='/internal/(core/(sim|sim/planted|founding|voters|replica)|forming/explore|machine|test/(tidy|doccheck))$'
 
 # race_packages prints the packages in which the race detector has the most to find.
 race_packages() { tested_packages | grep -vE "$sequential"; }
