@@ -20,7 +20,7 @@ func TestAddressesAreBroughtIntoTheirPlainForm(t *testing.T) {
 		{"[::]:1", "fd00::1", "[::]:1", "[fd00::1]:1"},
 		{":1", `":2"`, ":1", ":2"},
 	} {
-		cfg := Config{Listen: c.listen, Advertise: c.advertise, Secret: reloadOld}.withDefaults()
+		cfg := Config{Listen: c.listen, Advertise: c.advertise, Secret: hexSecret}.withDefaults()
 		require.NoError(t, cfg.check(), c)
 		require.Equal(t, [2]string{c.wantListen, c.wantAdvertise}, [2]string{cfg.Listen, cfg.Advertise})
 	}
@@ -33,7 +33,7 @@ func TestAnEmptyJoinNeverMakesAJoiningNodeBootstrap(t *testing.T) {
 	require.NoError(t, local.check())
 	require.Equal(t, 1, local.Expect)
 
-	server := Config{Listen: ":7946", Join: []string{" "}, Secret: reloadOld}.withDefaults()
+	server := Config{Listen: ":7946", Join: []string{" "}, Secret: hexSecret}.withDefaults()
 	require.ErrorContains(t, server.check(), "config: Join: all elements are empty")
 }
 
@@ -79,7 +79,7 @@ func TestNodesOnWildcardAddressesFormACluster(t *testing.T) {
 	netns.Run(t, func(t *testing.T) {
 		seed := netns.Addr.String() + ":7946"
 		for _, cfg := range []Config{{Listen: ":7946", Expect: 1, Dir: t.TempDir()}, {Listen: "0.0.0.0:0"}} {
-			cfg.Join, cfg.Secret, cfg.Logger = []string{seed}, reloadOld, slog.New(slog.DiscardHandler)
+			cfg.Join, cfg.Secret, cfg.Logger = []string{seed}, hexSecret, slog.New(slog.DiscardHandler)
 			n, err := Start(t.Context(), cfg)
 			require.NoError(t, err)
 			t.Cleanup(func() { require.NoError(t, n.Close()) })

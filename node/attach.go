@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/secretfile"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -49,7 +50,7 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 		if err != nil {
 			return nil, nil, err
 		}
-		stopReloading := c.watchSecrets(secrets, t.SetSecrets)
+		stopReloading := secretfile.Watch(c.SecretFile, c.Logger, secrets, t.SetSecrets)
 		return t, func() error {
 			stopReloading()
 			return t.Close()

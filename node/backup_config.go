@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive"
+	"github.com/clatter-go/clatter/node/internal/secretfile"
 )
 
 // BackupConfig sets up automatic backups. Give every node that can vote the same one. See docs/backups.md.
@@ -88,15 +89,8 @@ func (b BackupConfig) keys() (keys [][]byte, err error) {
 	if err != nil {
 		return nil, &ConfigError{Field: field, Reason: "cannot read the file: " + err.Error()}
 	}
-	lines, err := parseSecrets(text)
-	if errors.Is(err, errNoSecret) || errors.Is(err, errOnlyComments) {
-		err = errors.New("it has no key: use the output of `openssl rand -hex 32`")
-	}
-	if err != nil {
+	if keys, err = secretfile.Keys(text); err != nil {
 		return nil, &ConfigError{Field: field, Reason: err.Error()}
-	}
-	for _, line := range lines {
-		keys = append(keys, line.secret)
 	}
 	return keys, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/placeholder"
+	"github.com/clatter-go/clatter/node/internal/secretfile"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -324,7 +325,7 @@ func (c *Config) checkSecret(bad func(field, format string, args ...any)) {
 	switch {
 	case c.Secret != "" && c.SecretFile != "":
 		bad("SecretFile", "Secret is set too: use one of them")
-	case len(c.Secret) >= minSecretBytes && placeholder.Is(c.Secret):
+	case len(c.Secret) >= secretfile.MinBytes && placeholder.Is(c.Secret):
 		bad("Secret", "%s", placeholderAdvice)
 	case placeholder.Is(c.Secret): // too short for any cluster to have used it
 		bad("Secret", "it looks like a placeholder that was not filled in: give the real secret")

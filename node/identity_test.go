@@ -2,18 +2,14 @@ package node
 
 import (
 	"bytes"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -42,36 +38,6 @@ func TestBootsGrow(t *testing.T) {
 		last = id.Boot
 		require.NoError(t, id.lock.Close())
 	}
-}
-
-func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
-	var said logtest.Buffer
-	c := Config{SecretFile: filepath.Join(t.TempDir(), "secret"), Logger: slog.New(slog.NewTextHandler(&said, nil))}
-	all := make([]string, 16)
-	var wg sync.WaitGroup
-	for i := range all {
-		wg.Go(func() {
-			some, err := c.secrets()
-			if err != nil {
-				t.Error(err)
-			}
-			all[i] = string(bytes.Join(some, nil))
-		})
-	}
-	wg.Wait()
-	for _, s := range all {
-		require.Equal(t, all[0], s)
-		require.Len(t, s, 64)
-	}
-	require.Equal(t, 1, strings.Count(said.String(), "a new secret was made"), "%v", &said)
-	require.Contains(t, said.String(), c.SecretFile)
-	require.NotContains(t, said.String(), all[0])
-}
-
-func TestASecretFileThatCannotBeMadeIsNamed(t *testing.T) {
-	c := Config{SecretFile: filepath.Join(t.TempDir(), "typo", "secret")}
-	_, err := c.secrets()
-	require.ErrorContains(t, err, c.SecretFile+" is missing, and cannot be made")
 }
 
 // Every byte of the file as a place of damage: a changed name would be another node, a

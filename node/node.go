@@ -36,6 +36,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/internal/operator"
+	"github.com/clatter-go/clatter/node/internal/secretfile"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -161,7 +162,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	}
 	n.watchForPolicy(nil)
 	n.secrets.Store(&secrets)
-	n.stopReloading = cfg.watchSecrets(secrets, func(next [][]byte) error {
+	n.stopReloading = secretfile.Watch(cfg.SecretFile, cfg.Logger, secrets, func(next [][]byte) error {
 		err := n.wire.SetSecrets(next)
 		if err == nil {
 			n.secrets.Store(&next)

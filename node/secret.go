@@ -1,23 +1,15 @@
 package node
 
 import (
-	"bytes"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node/internal/secretfile"
 )
 
 // generatedSecret matches 16 or more random bytes in hex, and 32 in base64.
@@ -28,7 +20,7 @@ var generatedSecret = regexp.MustCompile(`^([0-9a-fA-F]{32,}|[A-Za-z0-9+/_-]{43}
 func (c *Config) secrets() ([][]byte, error) {
 	switch {
 	case c.SecretFile != "":
-		secrets, err := loadSecrets(c.SecretFile, c.Logger)
+		secrets, err := secretfile.Load(c.SecretFile, c.Logger)
 		if err != nil {
 			return nil, &ConfigError{Field: "SecretFile", Reason: err.Error()}
 		}
@@ -70,82 +62,18 @@ func (c *Config) checkSecretKept(files vfs.FS) error {
 		return fmt.Errorf("data directory %s: %w", c.Dir, err)
 	case member:
 		return &ConfigError{Field: "SecretFile", Reason: fmt.Sprintf("%s is missing, and %s holds a cluster: correct the path, or copy the file from another node; "+
-			"if no copy is left, write one new secret of %d bytes or more to that file on every node", c.SecretFile, c.Dir, minSecretBytes)}
+			"if no copy is left, write one new secret of %d bytes or more to that file on every node", c.SecretFile, c.Dir, secretfile.MinBytes)}
 	}
 	return nil
 }
 
-func loadSecrets(path string, log *slog.Logger) ([][]byte, error) {
-	file, err := textfile.Read(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		if file, err = makeSecret(path, log); err != nil {
-			err = fmt.Errorf("%s is missing, and cannot be made: %w", path, err)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	lines, err := parseSecrets(file)
-	if err != nil {
-		return nil, fmt.Errorf("%s %w", path, err)
-	}
-	warnOfSecrets(lines, log.With("file", path))
-	if first, _, _ := bytes.Cut(bytes.TrimSpace(file), []byte("\n")); !lines[0].insecure && !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
-		log.Info("the secret is not the literal first line of its file: a node of the first release, which skips no comments and decodes nothing, reads this file differently",
-			"file", path, "line", lines[0].number)
-	}
-	return secretsIn(lines), nil
-}
 
-func secretsIn(lines []secretLine) [][]byte {
-	secrets := make([][]byte, len(lines))
-	for i, l := range lines {
-		secrets[i] = l.secret
-	}
-	return secrets
-}
 
-// warnOfSecrets points out lines that are valid secrets but are insecure, or may not be meant as they are read.
-func warnOfSecrets(lines []secretLine, log *slog.Logger) {
-	prose := func(l secretLine) bool { return utf8.Valid(l.secret) && bytes.ContainsFunc(l.secret, unicode.IsSpace) }
-	mixed := slices.ContainsFunc(lines, func(l secretLine) bool { return !prose(l) })
-	for _, l := range lines {
-		switch {
-		case l.insecure:
-			log.Warn("the node accepts a placeholder as a secret, which anyone can guess: finish the rotation and remove the insecure line", "line", l.number)
-		case mixed && prose(l):
-			log.Warn("a line of words is accepted as a secret: if it is a heading, begin it with #", "line", l.number)
-		case !utf8.Valid(l.secret) && !strings.ContainsFunc(string(l.secret), unicode.IsControl):
-			log.Warn("a secret is not UTF-8 and is used byte for byte: the same text in another encoding is a different secret", "line", l.number)
-		}
-	}
-}
 
-// makeSecret makes the file whole or not at all: of several nodes that find it
-// missing at one moment the first wins, and the others read what it wrote.
-func makeSecret(path string, log *slog.Logger) ([]byte, error) {
-	var raw [32]byte
-	_, _ = rand.Read(raw[:]) // never fails
 
-	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*") // mode 0600
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.WriteString(hex.EncodeToString(raw[:]) + "\n")
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return nil, err
-	}
-	switch err := os.Link(f.Name(), path); {
-	case err == nil:
-		// With a mistyped path the others refuse this node, and nothing else would point to the file.
-		log.Info("a new secret was made: every other node needs a copy of this file", "file", path)
-	case !errors.Is(err, fs.ErrExist):
-		return nil, err
-	}
-	// A node that has a cluster does not start without the file, so its name must survive a power loss.
-	if err := vfs.OS().SyncDir(filepath.Dir(path)); err != nil {
-		log.Warn("the new secret file may not survive a power loss: keep a copy", "file", path, "err", err)
-	}
-	return textfile.Read(path)
-}
+// placeholderAdvice is the reason for refusing a placeholder in Config.Secret. It does not quote the
+// value, which might be a real secret after all.
+const placeholderAdvice = "it looks like a placeholder that was not filled in, which anyone can guess: give the real secret, such as the output of `openssl rand -hex 32`. " +
+	"If a running cluster already uses this text, keep its data and rotate: restart one node at a time with SecretFile instead, " +
+	`whose first line is insecure "THE TEXT" and whose second line is a new secret; ` +
+	"when all nodes have that file, swap the two lines on every node, and then remove the insecure line on every node; see docs/deployment.md"

@@ -1,9 +1,10 @@
-package node
+package secretfile
 
 import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -11,8 +12,8 @@ import (
 	"github.com/clatter-go/clatter/node/internal/placeholder"
 )
 
-// minSecretBytes is the length of the shortest secret that the transport accepts.
-const minSecretBytes = 16
+// MinBytes is the length of the shortest secret that the transport accepts.
+const MinBytes = 16
 
 var (
 	errOnlyComments = errors.New("has only comments: add the cluster's secret on a line of its own; a secret cannot begin with #")
@@ -114,7 +115,7 @@ var ambiguousSecrets = []struct {
 // checkSecretLine returns an error whose text continues "line N".
 func checkSecretLine(line string) error {
 	if rest, ok := strings.CutPrefix(line, insecurePrefix); ok && placeholder.Is(rest) {
-		return fmt.Errorf(`is not a valid insecure line: put the placeholder, of %d bytes or more, in double quotes, and write \" for a quote inside it`, minSecretBytes)
+		return fmt.Errorf(`is not a valid insecure line: put the placeholder, of %d bytes or more, in double quotes, and write \" for a quote inside it`, MinBytes)
 	}
 	if placeholder.Is(line) {
 		return errors.New("looks like a placeholder that was not filled in: replace it with the secret; " +
@@ -128,8 +129,23 @@ func checkSecretLine(line string) error {
 			}
 		}
 	}
-	if len(line) < minSecretBytes {
-		return fmt.Errorf("has %d bytes: each line is a secret of %d bytes or more, or a comment that begins with #", len(line), minSecretBytes)
+	if len(line) < MinBytes {
+		return fmt.Errorf("has %d bytes: each line is a secret of %d bytes or more, or a comment that begins with #", len(line), MinBytes)
 	}
 	return nil
+}
+
+// insecurePrefix begins a line of a secret file that admits a placeholder on purpose. Earlier
+// releases accepted one in Config.Secret, and their clusters need it until they have rotated.
+const insecurePrefix = "insecure "
+
+// insecureSecret returns the placeholder of a line such as: insecure "${NAME}". The text is quoted
+// as in Go, so that it can include the quotes and line endings that a variable may have had.
+func insecureSecret(line string) (secret string, ok bool) {
+	quoted, ok := strings.CutPrefix(line, insecurePrefix)
+	if !ok {
+		return "", false
+	}
+	secret, err := strconv.Unquote(strings.TrimSpace(quoted))
+	return secret, err == nil && len(secret) >= MinBytes && placeholder.Is(secret)
 }

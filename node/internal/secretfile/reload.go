@@ -1,4 +1,4 @@
-package node
+package secretfile
 
 import (
 	"bytes"
@@ -28,14 +28,14 @@ type secretReloader struct {
 // secretReading is the content of the file, or why it could not be read.
 type secretReading struct{ content, fault string }
 
-// watchSecrets passes the secrets of SecretFile to apply whenever they change, until stop is called.
+// Watch passes the secrets of a file to apply whenever they change, until stop is called.
 // A pipe is read only once, at start.
-func (c *Config) watchSecrets(current [][]byte, apply func([][]byte) error) (stop func()) {
-	path := conffile.ReloadPath(c.SecretFile)
+func Watch(path string, log *slog.Logger, current [][]byte, apply func([][]byte) error) (stop func()) {
+	path = conffile.ReloadPath(path)
 	if path == "" {
 		return func() {}
 	}
-	r := &secretReloader{path: path, log: c.Logger.With("file", path), apply: apply, secrets: current}
+	r := &secretReloader{path: path, log: log.With("file", path), apply: apply, secrets: current}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { r.run(ctx) })

@@ -1,0 +1,106 @@
+// Package secretfile reads, creates and reloads files with one secret on each line.
+package secretfile
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/internal/textfile"
+	"github.com/clatter-go/clatter/internal/vfs"
+)
+
+// Load returns the secrets of a file, which it creates if it is missing.
+func Load(path string, log *slog.Logger) ([][]byte, error) {
+	file, err := textfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if file, err = makeSecret(path, log); err != nil {
+			err = fmt.Errorf("%s is missing, and cannot be made: %w", path, err)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	lines, err := parseSecrets(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	warnOfSecrets(lines, log.With("file", path))
+	if first, _, _ := bytes.Cut(bytes.TrimSpace(file), []byte("\n")); !lines[0].insecure && !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
+		log.Info("the secret is not the literal first line of its file: a node of the first release, which skips no comments and decodes nothing, reads this file differently",
+			"file", path, "line", lines[0].number)
+	}
+	return secretsIn(lines), nil
+}
+
+func secretsIn(lines []secretLine) [][]byte {
+	secrets := make([][]byte, len(lines))
+	for i, l := range lines {
+		secrets[i] = l.secret
+	}
+	return secrets
+}
+
+// warnOfSecrets points out lines that are valid secrets but are insecure, or may not be meant as they are read.
+func warnOfSecrets(lines []secretLine, log *slog.Logger) {
+	prose := func(l secretLine) bool { return utf8.Valid(l.secret) && bytes.ContainsFunc(l.secret, unicode.IsSpace) }
+	mixed := slices.ContainsFunc(lines, func(l secretLine) bool { return !prose(l) })
+	for _, l := range lines {
+		switch {
+		case l.insecure:
+			log.Warn("the node accepts a placeholder as a secret, which anyone can guess: finish the rotation and remove the insecure line", "line", l.number)
+		case mixed && prose(l):
+			log.Warn("a line of words is accepted as a secret: if it is a heading, begin it with #", "line", l.number)
+		case !utf8.Valid(l.secret) && !strings.ContainsFunc(string(l.secret), unicode.IsControl):
+			log.Warn("a secret is not UTF-8 and is used byte for byte: the same text in another encoding is a different secret", "line", l.number)
+		}
+	}
+}
+
+// makeSecret makes the file whole or not at all: of several nodes that find it
+// missing at one moment the first wins, and the others read what it wrote.
+func makeSecret(path string, log *slog.Logger) ([]byte, error) {
+	var raw [32]byte
+	_, _ = rand.Read(raw[:]) // never fails
+
+	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*") // mode 0600
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = f.WriteString(hex.EncodeToString(raw[:]) + "\n")
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return nil, err
+	}
+	switch err := os.Link(f.Name(), path); {
+	case err == nil:
+		// With a mistyped path the others refuse this node, and nothing else would point to the file.
+		log.Info("a new secret was made: every other node needs a copy of this file", "file", path)
+	case !errors.Is(err, fs.ErrExist):
+		return nil, err
+	}
+	// A node that has a cluster does not start without the file, so its name must survive a power loss.
+	if err := vfs.OS().SyncDir(filepath.Dir(path)); err != nil {
+		log.Warn("the new secret file may not survive a power loss: keep a copy", "file", path, "err", err)
+	}
+	return textfile.Read(path)
+}
+
+// Keys returns the secrets in a text of encryption keys.
+func Keys(text []byte) ([][]byte, error) {
+	lines, err := parseSecrets(text)
+	if errors.Is(err, errNoSecret) || errors.Is(err, errOnlyComments) {
+		err = errors.New("it has no key: use the output of `openssl rand -hex 32`")
+	}
+	return secretsIn(lines), err
+}
