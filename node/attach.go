@@ -7,6 +7,8 @@ import (
 
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/certfile"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -46,35 +48,39 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 		if err != nil {
 			return nil, nil, err
 		}
-		t, err := c.openTransport(ctx, env, w.Name, w.Boot, secrets, nil, false)
-		if err != nil {
-			return nil, nil, err
-		}
-		stopReloading := secretfile.Watch(c.SecretFile, c.Logger, secrets, t.SetSecrets)
-		return t, func() error {
-			stopReloading()
-			return t.Close()
-		}, nil
+		return c.openTransport(ctx, env, transport.Config{Name: w.Name, Boot: w.Boot}, secrets, &h.Files, true)
 	}
 }
 
-// openTransport opens the sockets of a checked configuration.
-func (c *Config) openTransport(ctx context.Context, env seam.Env, name string, boot uint64, secrets [][]byte, gate transport.Gate, enforces bool) (*transport.Transport, error) {
-	conn, tcp, err := c.listen(ctx, env)
-	if err != nil {
-		return nil, fmt.Errorf("listen on %s: %w", c.Listen, err)
+// openTransport opens the sockets of a checked configuration, and reloads its secret and certificate files
+// until stop closes the transport. wire has the fields that do not come from c.
+func (c *Config) openTransport(ctx context.Context, env seam.Env, wire transport.Config, secrets *secretfile.Set, files *conffile.Files, gateway bool) (t *transport.Transport, stop func() error, err error) {
+	if wire.Conn, wire.TCP, err = c.listen(ctx, env); err != nil {
+		return nil, nil, fmt.Errorf("listen on %s: %w", c.Listen, err)
 	}
-	advertise, err := c.advertised(ctx, conn)
-	if err != nil {
-		_ = conn.Close()
-		if tcp.Listener != nil {
-			_ = tcp.Listener.Close()
+	if wire.Advertise, err = c.advertised(ctx, wire.Conn); err != nil {
+		_ = wire.Conn.Close()
+		if wire.TCP.Listener != nil {
+			_ = wire.TCP.Listener.Close()
 		}
-		return nil, err
+		return nil, nil, err
 	}
-	c.warnOfUnheardAdvertise(conn.LocalAddr(), advertise)
-	return transport.New(transport.Config{ // which closes the sockets if it fails
-		Conn: conn, NewConn: newConn(env, conn), TCP: tcp, Advertise: advertise, Name: name, Boot: boot, Cluster: c.Cluster,
-		Secrets: secrets, TLS: c.TLS, PeerName: c.PeerName, Gate: gate, Enforces: enforces, Logger: c.Logger,
-	})
+	c.warnOfUnheardAdvertise(wire.Conn.LocalAddr(), wire.Advertise)
+	wire.NewConn, wire.Cluster, wire.Secrets = newConn(env, wire.Conn), c.Cluster, secrets.Current()
+	wire.TLS, wire.PeerName, wire.Logger = c.TLS, c.PeerName, c.Logger
+	secretName, certName := "secret", "node certificate"
+	if gateway {
+		secretName, certName = "gateway secret", "gateway certificate"
+	}
+	stopCertificate := certfile.Follow(&wire, files, certName)
+	if t, err = transport.New(wire); err != nil { // it has closed the sockets
+		stopCertificate()
+		return nil, nil, err
+	}
+	stopSecrets := secrets.Follow(files, secretName, c.Logger, t.SetSecrets)
+	return t, func() error {
+		stopCertificate()
+		stopSecrets()
+		return t.Close()
+	}, nil
 }

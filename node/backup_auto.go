@@ -77,7 +77,7 @@ func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 	n.backups = archive.Start(archive.Config{
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
 		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, Strict: b.Strict, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
-		Cluster: n.cluster, Node: n.name, Secrets: func() [][]byte { return *n.secrets.Load() },
+		Cluster: n.cluster, Node: n.name, Secrets: n.secrets.Current,
 		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name), Write: n.writeLocalBackup, Load: n.loadStoredBackup,
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
@@ -21,10 +22,11 @@ import (
 //
 // The error has a *[ConfigError] for each variable that cannot be read; [Start] checks the result as
 // a whole. A CLATTER_ variable that has no effect is logged, with the name that was probably meant.
-// An empty CLATTER_CLUSTER selects the default name, and is logged too.
+// An empty CLATTER_CLUSTER selects the default name, and is logged too. A node reloads the files of
+// CLATTER_TLS_CA, CLATTER_TLS_CERT and CLATTER_TLS_KEY when they change.
 func ConfigFromEnv() (Config, error) {
 	cfg := Config{Listen: "127.0.0.1:7946", Secret: os.Getenv(setting.Prefix + "SECRET")} // every byte of it counts
-	var files setting.TLSFiles
+	var files certfile.Paths
 	var level slog.Level
 	var json bool
 	variables := map[string]func(string) error{
@@ -102,7 +104,7 @@ func ConfigFromEnv() (Config, error) {
 		cmp.Or(cfg.Logger, slog.Default()).Warn("CLATTER_CLUSTER " + setting.EmptyCluster)
 	}
 	var err error
-	if cfg.TLS, err = files.Load(setting.TLSFiles{CA: "CLATTER_TLS_CA", Cert: "CLATTER_TLS_CERT", Key: "CLATTER_TLS_KEY"}); err != nil {
+	if cfg.TLS, err = files.Load(certfile.Paths{CA: "CLATTER_TLS_CA", Cert: "CLATTER_TLS_CERT", Key: "CLATTER_TLS_KEY"}); err != nil {
 		errs = append(errs, &ConfigError{Field: "TLS", Reason: err.Error()})
 	}
 

@@ -29,6 +29,7 @@ import (
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/membership"
@@ -47,8 +48,8 @@ type Node struct {
 	cluster string
 	dirLock io.Closer // of the data directory
 
-	stopReloading func()                   // of SecretFile; nil before the transport exists
-	secrets       atomic.Pointer[[][]byte] // those in use
+	secrets   *secretfile.Set
+	closeWire func() error // nil before the transport exists
 
 	started atomic.Pointer[consensus.Engine] // engine, for goroutines that log while the node starts
 
@@ -115,7 +116,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
+	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, secrets: secrets, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
 	cfg.Logger = slog.New(delayHandler{cfg.Logger.Handler(), &n.started})
 	record := n.metrics
 	if env.NoMetrics {
@@ -131,7 +132,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.stop()
 		return nil, err
 	}
-	if err := n.start(ctx, cfg, env, id, secrets); err != nil {
+	if err := n.start(ctx, cfg, env, id); err != nil {
 		n.stop()
 		return nil, fmt.Errorf("start node %s: %w", id.Name, err)
 	}
@@ -143,7 +144,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 
 // start builds the rooms from the ground up. What is built when it returns an error, stop
 // takes down.
-func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity, secrets [][]byte) (err error) {
+func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity) (err error) {
 	backupKeys, err := cfg.Backups.keys()
 	if err != nil {
 		return err
@@ -157,18 +158,11 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return err
 	}
-	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets, gate, enforces); err != nil {
+	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces}
+	if n.wire, n.closeWire, err = cfg.openTransport(ctx, env, wire, n.secrets, &n.host.Files, false); err != nil {
 		return err
 	}
 	n.watchForPolicy(nil)
-	n.secrets.Store(&secrets)
-	n.stopReloading = secretfile.Watch(cfg.SecretFile, cfg.Logger, secrets, func(next [][]byte) error {
-		err := n.wire.SetSecrets(next)
-		if err == nil {
-			n.secrets.Store(&next)
-		}
-		return err
-	})
 	if env.BuildLevel != 0 {
 		n.wire.SetVersions(version.First, env.BuildLevel)
 	}
@@ -202,6 +196,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	n.offer(cfg, env)
+	n.host.Add(&attach.Part{Close: series.Attach(n.sessions, n.host.Files.Collect)})
 	if n.rules != nil && n.rules.follow != nil {
 		n.rules.follow(n, &cfg)
 	}
@@ -333,8 +328,7 @@ func (n *Node) stop() error {
 		errs = append(errs, n.members.Close())
 	}
 	if n.wire != nil {
-		n.stopReloading()
-		errs = append(errs, n.wire.Close())
+		errs = append(errs, n.closeWire())
 	}
 	if err := errors.Join(append(errs, n.dirLock.Close())...); err != nil {
 		return fmt.Errorf("close node %s: %w", n.name, err)

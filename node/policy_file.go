@@ -1,11 +1,9 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/internal/access"
@@ -59,15 +57,7 @@ func (r *policyReloader) start(n *Node, cfg *Config) {
 		}
 		return nil
 	}
-	report, untrack := n.host.Files.Track(n.sessions, "policy")
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() { r.file.Watch(ctx, log, apply, report) })
-	n.host.Add(&attach.Part{Close: func() {
-		cancel()
-		wg.Wait()
-		untrack()
-	}})
+	n.host.Add(&attach.Part{Close: r.file.Follow(&n.host.Files, "policy", log, apply)})
 }
 
 // keepsQuorum refuses a policy that would stop the cluster, as a mistyped name of the voters does.

@@ -15,24 +15,24 @@ import (
 // generatedSecret matches 16 or more random bytes in hex, and 32 in base64.
 var generatedSecret = regexp.MustCompile(`^([0-9a-fA-F]{32,}|[A-Za-z0-9+/_-]{43}=)\s*$`)
 
-// secrets returns those that this node accepts, first the one that it uses itself. It creates a
-// missing SecretFile: call checkSecretKept first.
-func (c *Config) secrets() ([][]byte, error) {
+// secrets returns those that this node accepts. It creates a missing
+// SecretFile: call checkSecretKept first.
+func (c *Config) secrets() (*secretfile.Set, error) {
 	switch {
 	case c.SecretFile != "":
-		secrets, err := secretfile.Load(c.SecretFile, c.Logger)
+		secrets, err := secretfile.Open(c.SecretFile, c.Logger)
 		if err != nil {
 			return nil, &ConfigError{Field: "SecretFile", Reason: err.Error()}
 		}
 		return secrets, nil
 	case c.Secret == "":
 		// Everybody can know it. check allows that only where nothing leaves this machine.
-		return [][]byte{[]byte("loopback only, no secret was set")}, nil
+		return secretfile.Fixed("loopback only, no secret was set"), nil
 	case textfile.Trim(c.Secret) != c.Secret:
 		c.Logger.Warn("Secret begins or ends with white space or an invisible character, which is part of the secret: " +
 			"nodes that have it without, or read it from a SecretFile, will refuse this node")
 	}
-	return [][]byte{[]byte(c.Secret)}, nil
+	return secretfile.Fixed(c.Secret), nil
 }
 
 // checkSecretKept refuses a missing SecretFile if Dir holds a cluster. With a new secret the node would
@@ -66,10 +66,6 @@ func (c *Config) checkSecretKept(files vfs.FS) error {
 	}
 	return nil
 }
-
-
-
-
 
 // placeholderAdvice is the reason for refusing a placeholder in Config.Secret. It does not quote the
 // value, which might be a real secret after all.

@@ -48,7 +48,7 @@ func TestWhiteSpaceAroundASecretIsKeptAndLogged(t *testing.T) {
 		var log logtest.Buffer
 		got, err := (&Config{Secret: secret, Logger: slog.New(slog.NewTextHandler(&log, nil))}).secrets()
 		require.NoError(t, err)
-		require.Equal(t, [][]byte{[]byte(secret)}, got)
+		require.Equal(t, [][]byte{[]byte(secret)}, got.Current())
 		require.Equal(t, warned, strings.Contains(log.String(), "white space"))
 		require.NotContains(t, log.String(), hexSecret)
 	}

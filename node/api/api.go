@@ -123,12 +123,11 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	h.keeper = session.NewKeeper(own.Cluster, h.name, host.Transport.Self().Boot, 0, host.SessionTTL, host.LeastTTL, host.Logger)
 	h.keys, h.catalog = kv.New(h.keeper, ""), service.Open(n, service.Config{Logger: h.log, Exclusive: true})
 	h.serving, h.stopServing = context.WithCancel(context.Background())
-	if cfg.TokenFile != "" {
-		h.useTokens(tokens, own)
-	}
+	stopTokens := h.useTokens(tokens)
 	detach := series.Attach(own, h.collect)
 	part := &attach.Part{BeginLeave: h.deregisterAll, Drain: h.drain, Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
 		h.stopServing()
+		stopTokens()
 		h.keeper.Close() // the catalogue closes with the node
 		detach()
 	})}

@@ -1,26 +1,22 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
-// useTokens authenticates callers by a file, and follows it until the node is closed.
-func (h *Handler) useTokens(file *conffile.File[setting.Tokens], node series.Node) {
-	h.tokens.Store(&file.Initial)
-	h.keeper.Go(func(ctx context.Context) {
-		report, untrack := h.host.Files.Track(node, "tokens")
-		defer untrack()
-		file.Watch(ctx, h.log, func(tokens setting.Tokens) error {
-			h.tokens.Store(&tokens)
-			return nil
-		}, report)
+// useTokens authenticates callers by a file, if there is one, and follows it until stop is called.
+func (h *Handler) useTokens(file *conffile.File[setting.Tokens]) (stop func()) {
+	if file != nil {
+		h.tokens.Store(&file.Initial)
+	}
+	return file.Follow(&h.host.Files, "tokens", h.log, func(tokens setting.Tokens) error {
+		h.tokens.Store(&tokens)
+		return nil
 	})
 }
 

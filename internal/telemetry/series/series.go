@@ -57,7 +57,7 @@ var Families = [count]Family{
 	ServiceUnavailable:   {"clatter_service_unavailable_total", "Picks that found no healthy instance.", []string{"service"}, false},
 	ServiceFailovers:     {"clatter_service_failovers_total", "Picks that chose an instance at another site.", []string{"service"}, false},
 
-	ReloadFailed: {"clatter_reload_failed", "1 while the policy, services, tokens or certificate file of this node is not in force.", []string{"file"}, true},
+	ReloadFailed: {"clatter_reload_failed", "1 while a secret, certificate, policy, services or tokens file of this node is not in force.", []string{"file"}, true},
 
 	OutboxWaiting:    {"clatter_outbox_waiting_rows", "Committed rows that are not tasks yet.", []string{"outbox"}, true},
 	OutboxAge:        {"clatter_outbox_oldest_waiting_seconds", "Age of the oldest waiting row.", []string{"outbox"}, true},

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
@@ -45,8 +46,8 @@ func (c *connection) config() (node.Config, error) {
 }
 
 func (c *connection) tlsConfig() (*tls.Config, error) {
-	files := setting.TLSFiles{CA: c.tlsCA, Cert: c.tlsCert, Key: c.tlsKey}
-	return files.Load(setting.TLSFiles{CA: "--tls-ca", Cert: "--tls-cert", Key: "--tls-key"})
+	files := certfile.Paths{CA: c.tlsCA, Cert: c.tlsCert, Key: c.tlsKey}
+	return files.Load(certfile.Paths{CA: "--tls-ca", Cert: "--tls-cert", Key: "--tls-key"})
 }
 
 // paceFlag is the value of --pace.

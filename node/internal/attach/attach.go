@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -46,7 +47,7 @@ type Host struct {
 	PeerName             func(*x509.Certificate) (string, error)
 
 	// Files has the state of the files that the node and its agent reload.
-	Files Files
+	Files conffile.Files
 
 	// Note is what the node last announced about itself.
 	Note atomic.Pointer[membership.Note]

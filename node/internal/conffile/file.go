@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
@@ -47,16 +48,27 @@ type File[T any] struct {
 
 	path  string   // of ReloadPath
 	group []string // of OpenGroup, beginning with path
+	raw   bool     // of OpenRaw
 	parse func(text string) (T, error)
 	text  string // in force
 }
 
-// Open reads and parses a file. Errors name the path.
+// Open reads and parses a text file. Errors name the path.
 func Open[T any](path string, parse func(text string) (T, error)) (*File[T], error) {
+	return open(path, false, parse)
+}
+
+// OpenRaw is [Open] for a file in which every byte counts. The caller decodes it, and decides whether
+// a new version is cut off.
+func OpenRaw[T any](path string, parse func(content string) (T, error)) (*File[T], error) {
+	return open(path, true, parse)
+}
+
+func open[T any](path string, raw bool, parse func(string) (T, error)) (*File[T], error) {
 	if path == "" {
 		return nil, errors.New("the path is empty: name a file, or leave the setting out")
 	}
-	text, err := read(path)
+	text, err := read(path, raw)
 	if err != nil {
 		return nil, err
 	}
@@ -64,36 +76,38 @@ func Open[T any](path string, parse func(text string) (T, error)) (*File[T], err
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
-	return &File[T]{Initial: content, path: ReloadPath(path), parse: parse, text: text}, nil
+	return &File[T]{Initial: content, path: ReloadPath(path), raw: raw, parse: parse, text: text}, nil
 }
 
 // OpenGroup is [Open] for files that are valid only together, such as a certificate and its key. load
 // reads them, and is called again when any has changed. If one is a pipe, none is reloaded.
-func OpenGroup[T any](load func() (T, error), paths ...string) (_ *File[T], err error) {
-	f := &File[T]{parse: func(string) (T, error) {
-		content, err := load()
+func OpenGroup[T any](load func(paths []string) (T, error), paths ...string) (_ *File[T], err error) {
+	var group []string
+	for _, path := range paths {
+		group = append(group, ReloadPath(path))
+	}
+	f := &File[T]{group: group, parse: func(string) (T, error) {
+		content, err := load(group)
 		if err != nil {
 			err = fmt.Errorf("or a file that belongs to it: %w", err)
 		}
 		return content, err
 	}}
-	for _, path := range paths {
-		f.group = append(f.group, ReloadPath(path))
-	}
 	if len(paths) > 0 && !slices.Contains(f.group, "") {
 		f.path, f.text = f.group[0], f.reread().text // before load, so that no change is missed
 	}
-	if f.Initial, err = load(); err != nil {
+	if f.Initial, err = load(paths); err != nil {
 		return nil, err
 	}
 	return f, nil
 }
 
-// read returns a file as UTF-8 with LF, and without padding at the ends of lines.
-func read(path string) (string, error) {
+// read returns a file as it is if raw is set, and otherwise as UTF-8 with LF and without padding at the
+// ends of lines.
+func read(path string, raw bool) (string, error) {
 	file, err := textfile.Read(path)
-	if err != nil {
-		return "", err
+	if err != nil || raw {
+		return string(file), err
 	}
 	text, err := textfile.Decode(file)
 	if err != nil {
@@ -109,10 +123,33 @@ func read(path string) (string, error) {
 // reading is the text of a file, or why it could not be read.
 type reading struct{ text, fault string }
 
-// Watch passes each new content to apply until ctx ends. A content counts once it was read twice in a
-// row, so a file that is being written is neither used nor reported. One that apply refuses is offered
-// again at each poll. report gets why the file is not in force, and "" when it is again.
-func (f *File[T]) Watch(ctx context.Context, log *slog.Logger, apply func(T) error, report func(problem string)) {
+// Follow passes each new content to apply until stop is called, and records in files, under name,
+// whether the file is in force. A content counts once it was read twice in a row, so a file that is being
+// written is neither used nor reported. One that apply refuses is offered again at each poll.
+// A nil File is not followed.
+func (f *File[T]) Follow(files *Files, name string, log *slog.Logger, apply func(T) error) (stop func()) {
+	if f == nil {
+		return func() {}
+	}
+	report, untrack := files.Track(name)
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() { f.watch(ctx, log, apply, report) })
+	return func() {
+		cancel()
+		wg.Wait()
+		untrack()
+	}
+}
+
+// Refresh applies the file at once if it has changed and is valid. It must be called before Follow.
+func (f *File[T]) Refresh(apply func(T) error) {
+	if f.path != "" {
+		f.use(f.reread(), apply)
+	}
+}
+
+func (f *File[T]) watch(ctx context.Context, log *slog.Logger, apply func(T) error, report func(problem string)) {
 	if f.path == "" {
 		return
 	}
@@ -142,11 +179,11 @@ func (f *File[T]) Watch(ctx context.Context, log *slog.Logger, apply func(T) err
 
 func (f *File[T]) reread() reading {
 	if f.group == nil {
-		return readRegular(f.path)
+		return readRegular(f.path, f.raw)
 	}
 	var all strings.Builder
 	for _, path := range f.group {
-		r := readRegular(path)
+		r := readRegular(path, true)
 		if r.fault != "" {
 			return r
 		}
@@ -155,11 +192,11 @@ func (f *File[T]) reread() reading {
 	return reading{text: all.String()}
 }
 
-func readRegular(path string) reading {
+func readRegular(path string, raw bool) reading {
 	if irregular(path) { // opening a pipe would block
 		return reading{fault: path + " is not a regular file"}
 	}
-	text, err := read(path)
+	text, err := read(path, raw)
 	if err != nil {
 		return reading{fault: err.Error()}
 	}
@@ -175,7 +212,7 @@ func (f *File[T]) use(r reading, apply func(T) error) (problem string) {
 	if err != nil {
 		return f.path + " " + err.Error()
 	}
-	if rest, begins := strings.CutPrefix(f.text, r.text); begins && rest[0] != '\n' && !strings.HasSuffix(r.text, "\n") {
+	if rest, begins := strings.CutPrefix(f.text, r.text); begins && !f.raw && rest[0] != '\n' && !strings.HasSuffix(r.text, "\n") {
 		return fmt.Sprintf("%s line %d: the file seems to be cut off: if it is complete, end it with a line break", f.path, strings.Count(r.text, "\n")+1)
 	}
 	if err := apply(content); err != nil {

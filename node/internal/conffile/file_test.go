@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,9 +52,9 @@ func TestOnlyWholeAndValidContentsAreApplied(t *testing.T) {
 		f, err := conffile.Open(path, parseWord)
 		require.NoError(t, err)
 		var log logtest.Buffer
-		var problem atomic.Value
+		var files conffile.Files
 		applied := make(chan string, 10)
-		go f.Watch(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), func(w string) error { applied <- w; return nil }, func(p string) { problem.Store(p) })
+		defer f.Follow(&files, "f", slog.New(slog.NewTextHandler(&log, nil)), func(w string) error { applied <- w; return nil })()
 		time.Sleep(conffile.Poll / 2)
 
 		publish("..2", "word: two\n")
@@ -69,14 +68,14 @@ func TestOnlyWholeAndValidContentsAreApplied(t *testing.T) {
 
 		for text, want := range map[string]string{"": "is empty", "word: thr": "cut off", "\nwort: x": "line 2: unknown key"} {
 			write(text, 5)
-			require.Contains(t, problem.Load(), want)
+			require.Contains(t, files.Problems()["f"], want)
 			require.Equal(t, 1, strings.Count(log.String(), want))
 		}
 		require.NoError(t, os.Remove(path))
 		time.Sleep(2 * conffile.Poll)
-		require.Contains(t, problem.Load(), "open ")
+		require.Contains(t, files.Problems()["f"], "open ")
 		write("word: three\n", 2)
-		require.Empty(t, problem.Load())
+		require.Empty(t, files.Problems()["f"])
 		require.Empty(t, applied)
 	})
 }

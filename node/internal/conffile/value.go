@@ -1,4 +1,4 @@
-// Package conffile reads the YAML files of a node, and reloads them while it runs. Errors name the line.
+// Package conffile reloads the files of a node while it runs, and reads those in YAML. Errors name the line.
 package conffile
 
 import (

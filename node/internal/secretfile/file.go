@@ -13,34 +13,65 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 )
 
-// Load returns the secrets of a file, which it creates if it is missing.
-func Load(path string, log *slog.Logger) ([][]byte, error) {
-	file, err := textfile.Read(path)
+// Set is the secrets that a node accepts, first the one that it uses itself.
+type Set struct {
+	file    *conffile.File[content] // nil for a fixed secret
+	path    string
+	current atomic.Pointer[[][]byte]
+}
+
+// content is one version of a file.
+type content struct {
+	raw   []byte
+	lines []secretLine
+}
+
+// Fixed returns a set of one secret that never changes.
+func Fixed(secret string) *Set {
+	s := &Set{}
+	s.current.Store(&[][]byte{[]byte(secret)})
+	return s
+}
+
+// Current returns the secrets in use.
+func (s *Set) Current() [][]byte { return *s.current.Load() }
+
+// Open reads a file, which it creates if it is missing.
+func Open(path string, log *slog.Logger) (*Set, error) {
+	parse := func(raw string) (c content, err error) {
+		c.raw = []byte(raw)
+		c.lines, err = parseSecrets(c.raw)
+		return c, err
+	}
+	file, err := conffile.OpenRaw(path, parse)
 	if errors.Is(err, fs.ErrNotExist) {
-		if file, err = makeSecret(path, log); err != nil {
+		if err = makeSecret(path, log); err == nil {
+			file, err = conffile.OpenRaw(path, parse)
+		}
+		if err != nil {
 			err = fmt.Errorf("%s is missing, and cannot be made: %w", path, err)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	lines, err := parseSecrets(file)
-	if err != nil {
-		return nil, fmt.Errorf("%s %w", path, err)
-	}
+	lines := file.Initial.lines
 	warnOfSecrets(lines, log.With("file", path))
-	if first, _, _ := bytes.Cut(bytes.TrimSpace(file), []byte("\n")); !lines[0].insecure && !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
+	if first, _, _ := bytes.Cut(bytes.TrimSpace(file.Initial.raw), []byte("\n")); !lines[0].insecure && !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
 		log.Info("the secret is not the literal first line of its file: a node of the first release, which skips no comments and decodes nothing, reads this file differently",
 			"file", path, "line", lines[0].number)
 	}
-	return secretsIn(lines), nil
+	s := &Set{file: file, path: path}
+	s.current.Store(new(secretsIn(lines)))
+	return s, nil
 }
 
 func secretsIn(lines []secretLine) [][]byte {
@@ -69,31 +100,31 @@ func warnOfSecrets(lines []secretLine, log *slog.Logger) {
 
 // makeSecret makes the file whole or not at all: of several nodes that find it
 // missing at one moment the first wins, and the others read what it wrote.
-func makeSecret(path string, log *slog.Logger) ([]byte, error) {
+func makeSecret(path string, log *slog.Logger) error {
 	var raw [32]byte
 	_, _ = rand.Read(raw[:]) // never fails
 
 	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*") // mode 0600
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { _ = os.Remove(f.Name()) }()
 	_, err = f.WriteString(hex.EncodeToString(raw[:]) + "\n")
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return nil, err
+		return err
 	}
 	switch err := os.Link(f.Name(), path); {
 	case err == nil:
 		// With a mistyped path the others refuse this node, and nothing else would point to the file.
 		log.Info("a new secret was made: every other node needs a copy of this file", "file", path)
 	case !errors.Is(err, fs.ErrExist):
-		return nil, err
+		return err
 	}
 	// A node that has a cluster does not start without the file, so its name must survive a power loss.
 	if err := vfs.OS().SyncDir(filepath.Dir(path)); err != nil {
 		log.Warn("the new secret file may not survive a power loss: keep a copy", "file", path, "err", err)
 	}
-	return textfile.Read(path)
+	return nil
 }
 
 // Keys returns the secrets in a text of encryption keys.

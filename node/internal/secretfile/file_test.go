@@ -47,8 +47,11 @@ func secretsOf(t *testing.T, content string) (secrets []string, logged string, e
 	var log logtest.Buffer
 	path := filepath.Join(t.TempDir(), "cluster.secret")
 	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	all, err := Load(path, slog.New(slog.NewTextHandler(&log, nil)))
-	for _, s := range all {
+	set, err := Open(path, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		return nil, log.String(), err
+	}
+	for _, s := range set.Current() {
 		secrets = append(secrets, string(s))
 	}
 	return secrets, log.String(), err
@@ -234,11 +237,12 @@ func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range all {
 		wg.Go(func() {
-			some, err := Load(path, log)
+			some, err := Open(path, log)
 			if err != nil {
 				t.Error(err)
+				return
 			}
-			all[i] = string(bytes.Join(some, nil))
+			all[i] = string(bytes.Join(some.Current(), nil))
 		})
 	}
 	wg.Wait()
@@ -253,6 +257,6 @@ func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
 
 func TestASecretFileThatCannotBeMadeIsNamed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "typo", "secret")
-	_, err := Load(path, nil)
+	_, err := Open(path, nil)
 	require.ErrorContains(t, err, path+" is missing, and cannot be made")
 }

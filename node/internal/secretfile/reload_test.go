@@ -5,96 +5,84 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 )
 
-// reloadRig drives a secretReloader by hand.
-type reloadRig struct {
-	*secretReloader
+// followed is a file that held hexSecret when it was opened.
+type followed struct {
 	t       *testing.T
-	logged  bytes.Buffer
-	applied []string // each change, its secrets joined by commas
+	path    string
+	files   conffile.Files
+	logged  logtest.Buffer
+	applied chan string // each change, its secrets joined by commas
 }
 
-func newReloadRig(t *testing.T, path string) *reloadRig {
-	r := &reloadRig{t: t}
-	r.secretReloader = &secretReloader{
-		path: path, log: slog.New(slog.NewTextHandler(&r.logged, nil)), secrets: [][]byte{[]byte(reloadOld)},
-		apply: func(secrets [][]byte) error {
-			r.applied = append(r.applied, string(bytes.Join(secrets, []byte(","))))
-			return nil
-		},
-	}
-	return r
+func follow(t *testing.T) *followed {
+	f := &followed{t: t, path: filepath.Join(t.TempDir(), "secret"), applied: make(chan string, 10)}
+	f.write(hexSecret+"\r\n", 0)
+	log := slog.New(slog.NewTextHandler(&f.logged, nil))
+	set, err := Open(f.path, log)
+	require.NoError(t, err)
+	t.Cleanup(set.Follow(&f.files, "secret", log, func(secrets [][]byte) error {
+		f.applied <- string(bytes.Join(secrets, []byte(",")))
+		return nil
+	}))
+	time.Sleep(conffile.Poll / 2)
+	return f
 }
 
-const (
-	reloadOld = "00112233445566778899aabbccddeeff"
-	reloadNew = "ffeeddccbbaa99887766554433221100"
-)
-
-func (r *reloadRig) write(content string) {
-	require.NoError(r.t, os.WriteFile(r.path, []byte(content), 0o600))
-}
-
-func (r *reloadRig) settle() {
-	for range 5 {
-		r.poll()
-	}
+func (f *followed) write(content string, polls time.Duration) {
+	require.NoError(f.t, os.WriteFile(f.path, []byte(content), 0o600))
+	time.Sleep(polls * conffile.Poll)
 }
 
 func TestASecretFileThatIsBeingWrittenIsNotUsed(t *testing.T) {
-	r := newReloadRig(t, filepath.Join(t.TempDir(), "secret"))
-	whole := reloadNew + "\n" + reloadOld + "\n"
-	for _, n := range []int{0, 8, 20, 33, 53} {
-		r.write(whole[:n])
-		r.poll()
-	}
-	require.Empty(t, r.logged.String())
-	r.write(whole)
-	r.settle()
-	require.Equal(t, []string{reloadNew + "," + reloadOld}, r.applied)
-	require.Contains(t, r.logged.String(), "new to this node")
-	require.NotContains(t, r.logged.String(), reloadNew)
+	synctest.Test(t, func(t *testing.T) {
+		f := follow(t)
+		whole := secondSecret + "\n" + hexSecret + "\n"
+		for _, n := range []int{0, 8, 20, 33, 53} {
+			f.write(whole[:n], 1)
+		}
+		require.Empty(t, f.logged.String())
+		f.write(whole, 5)
+		require.Len(t, f.applied, 1)
+		require.Equal(t, secondSecret+","+hexSecret, <-f.applied)
+		require.Contains(t, f.logged.String(), "new to this node")
+		require.NotContains(t, f.logged.String(), secondSecret)
+	})
 }
 
 func TestABadSecretFileIsLoggedOnceAndChangesNothing(t *testing.T) {
-	r := newReloadRig(t, filepath.Join(t.TempDir(), "secret"))
-	expect := func(says string) {
-		r.logged.Reset()
-		r.settle()
-		require.Equal(t, 1, strings.Count(r.logged.String(), "\n"), says)
-		require.Contains(t, r.logged.String(), says)
-		require.Empty(t, r.applied)
-	}
-	for content, says := range map[string]string{"": "is empty", reloadOld + "\nshort\n": "line 2 has 5 bytes", reloadOld[:20]: "cut off"} {
-		r.write(content)
-		expect(says)
-	}
-	require.NoError(t, os.Remove(r.path))
-	expect("cannot be used")
-	require.NoFileExists(t, r.path)
-	r.write("# a comment\r\n" + reloadOld + "\r\n")
-	expect("valid again")
+	synctest.Test(t, func(t *testing.T) {
+		f := follow(t)
+		for content, says := range map[string]string{"": "is empty", hexSecret + "\nshort\n": "line 2 has 5 bytes", hexSecret[:20]: "cut off"} {
+			f.write(content, 5)
+			require.Equal(t, 1, f.logged.Count(says))
+			require.Contains(t, f.files.Problems()["secret"], says)
+		}
+		require.NoError(t, os.Remove(f.path))
+		time.Sleep(5 * conffile.Poll)
+		require.Equal(t, 4, f.logged.Count("cannot be used"))
+		require.NoFileExists(t, f.path)
+		f.write(hexSecret, 5) // without its line break, which is no cut
+		require.Empty(t, f.files.Problems())
+		require.Empty(t, f.applied)
+	})
 }
 
-// Kubernetes links each file through ..data, and replaces that link.
-func TestASecretVolumeIsFollowedThroughItsLinks(t *testing.T) {
-	dir := t.TempDir()
-	r := newReloadRig(t, filepath.Join(dir, "secret"))
-	if err := os.Symlink(filepath.Join("..data", "secret"), r.path); err != nil {
-		t.Skipf("no symbolic links: %v", err)
-	}
-	for _, content := range []string{reloadOld, reloadOld + "\n" + reloadNew} {
-		version, link := t.TempDir(), filepath.Join(dir, "..data_tmp")
-		require.NoError(t, os.WriteFile(filepath.Join(version, "secret"), []byte(content), 0o600))
-		require.NoError(t, os.Symlink(version, link))
-		require.NoError(t, os.Rename(link, filepath.Join(dir, "..data")))
-		r.settle()
-	}
-	require.Equal(t, []string{reloadOld + "," + reloadNew}, r.applied)
-	require.NotContains(t, r.logged.String(), "WARN")
+func TestAReloadedSecretKeepsItsBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const random = "\x01\x02\x03\r\xff\x00 random \x80 bytes\x00"
+		f := follow(t)
+		f.write(hexSecret+"\n"+random+"\n", 2)
+		require.Len(t, f.applied, 1)
+		require.Equal(t, hexSecret+","+random, <-f.applied)
+	})
 }

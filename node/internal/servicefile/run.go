@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/conffile"
@@ -35,16 +34,6 @@ type registered struct {
 
 // Run keeps the services of f registered until ctx ends, and then removes them.
 func Run(ctx context.Context, n *node.Node, f *File, log *slog.Logger) {
-	report, untrack := attach.Of(n).Files.Track(kv.KeeperOf(n.KV("")), "services")
-	defer untrack()
-	var mu sync.Mutex
-	var badFile, refused string
-	set := func(problem *string, text string) {
-		mu.Lock()
-		defer mu.Unlock()
-		*problem = text
-		report(cmp.Or(badFile, refused))
-	}
 	latest := make(chan Services, 1)
 	offer := func(next Services) error {
 		select {
@@ -54,19 +43,21 @@ func Run(ctx context.Context, n *node.Node, f *File, log *slog.Logger) {
 		latest <- next
 		return nil
 	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { f.Watch(ctx, log, offer, func(problem string) { set(&badFile, problem) }) })
+	files := &attach.Of(n).Files
+	defer f.Follow(files, "services", log, offer)()
+	report, untrack := files.Track("services")
+	defer untrack()
 
 	catalog, current := service.Open(n, service.Config{Logger: log}), map[string]*registered{}
-	for wanted := f.Initial; ctx.Err() == nil; {
+	for wanted, refused := f.Initial, ""; ctx.Err() == nil; {
 		var retry <-chan time.Time
 		if err := reconcile(ctx, catalog, current, wanted); err == nil {
-			set(&refused, "")
+			refused = ""
 		} else if retry = time.After(retryPause); err.Error() != refused && ctx.Err() == nil {
 			log.Error("the cluster has refused an entry of the services file, and the agent keeps trying", "err", err)
-			set(&refused, err.Error())
+			refused = err.Error()
 		}
+		report(refused)
 		select {
 		case wanted = <-latest:
 		case <-retry:

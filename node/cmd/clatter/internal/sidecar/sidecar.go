@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
+	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
@@ -26,7 +27,7 @@ type Flags struct {
 	flags    *pflag.FlagSet
 	addr     string
 	config   api.Config
-	tls      setting.TLSFiles
+	tls      certfile.Paths
 	networks []string
 }
 
@@ -47,18 +48,20 @@ func (f *Flags) Add(flags *pflag.FlagSet) []string {
 
 // Server is the checked Flags.
 type Server struct {
-	config   api.Config
-	tls      *conffile.File[*tls.Config] // nil without TLS
-	listener net.Listener                // nil without --api
-	served   chan struct{}               // nil before Start
+	config api.Config
+	tls    *conffile.File[*tls.Config] // nil without TLS
+
+	clientCerts bool          // --api-tls-ca is set
+	listener    net.Listener  // nil without --api
+	served      chan struct{} // nil before Start
 }
 
 // Listen runs before the node starts, so that a mistake does not restart a node in vain.
 // An error is a mistake in the flags, unless it is a *net.OpError.
 func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
-	s := &Server{config: f.config}
+	s := &Server{config: f.config, clientCerts: f.tls.CA != ""}
 	if f.addr == "" {
-		if f.tls != (setting.TLSFiles{}) || f.config.TokenFile != "" || f.networks != nil {
+		if f.tls != (certfile.Paths{}) || f.config.TokenFile != "" || f.networks != nil {
 			return nil, errors.New("the --api-* flags need --api")
 		}
 		return s, nil
@@ -120,7 +123,7 @@ func (s *Server) Start(ctx context.Context, n *node.Node) context.Context {
 		defer close(s.served)
 		h, err := api.New(n, s.config)
 		if err == nil {
-			config, stop := followTLS(n, s.tls)
+			config, stop := s.followTLS(n)
 			defer stop()
 			err = h.Serve(s.listener, config)
 		}

@@ -1,0 +1,104 @@
+package certfile
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/conffile"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// origins has the origin of each result of Load that is still in use. The key is a weak pointer to its
+// leaf certificate, which clones share. Programs get that result from node.ConfigFromEnv and may change it
+// or serve HTTPS with it, so it cannot carry hooks of ours.
+var origins sync.Map
+
+type origin struct {
+	file  conffile.File[*tls.Config] // without Initial, which would keep the key alive
+	roots *x509.CertPool             // as they were read
+}
+
+// Load reads the files for [Follow], or returns nil if none is set. names is as for [Paths.Open].
+func (f Paths) Load(names Paths) (*tls.Config, error) {
+	if f == (Paths{}) {
+		return nil, nil
+	}
+	if f.CA == "" || f.Cert == "" || f.Key == "" {
+		return nil, fmt.Errorf("%s, %s and %s are needed together", names.CA, names.Cert, names.Key)
+	}
+	file, err := f.Open(names)
+	if err != nil {
+		return nil, err
+	}
+	config, leaf := file.Initial, file.Initial.Certificates[0].Leaf
+	file.Initial = nil
+	origins.Store(weak.Make(leaf), origin{*file, config.RootCAs.Clone()})
+	runtime.AddCleanup(leaf, origins.Delete, any(weak.Make(leaf)))
+	return config, nil
+}
+
+// Follow replaces a wire.TLS that came from Load, so that each new connection gets the last good version
+// of the files, until stop is called. What the program has changed takes precedence: its own RootCAs stay,
+// and with its own certificate or a function for one, nothing is reloaded. files and name are as for
+// [conffile.File.Follow].
+func Follow(wire *transport.Config, files *conffile.Files, name string) (stop func()) {
+	base := wire.TLS
+	if base == nil || len(base.Certificates) != 1 || base.GetCertificate != nil || base.GetClientCertificate != nil || base.GetConfigForClient != nil {
+		return func() {}
+	}
+	found, _ := origins.Load(weak.Make(base.Certificates[0].Leaf))
+	from, ok := found.(origin) // a copy, because several nodes may start with one configuration
+	if !ok {
+		return func() {}
+	}
+	var current atomic.Pointer[tls.Config]
+	current.Store(&tls.Config{Certificates: base.Certificates, RootCAs: base.RootCAs})
+	ownRoots := !from.roots.Equal(base.RootCAs)
+	apply := func(next *tls.Config) error {
+		if ownRoots {
+			next.RootCAs = base.RootCAs
+		}
+		if certified, err := (&transport.Config{TLS: next, PeerName: wire.PeerName}).Certified(); err != nil {
+			return err
+		} else if certified != wire.Name {
+			return fmt.Errorf("the certificate is of %s, and this node is %s", display.Quote(certified), display.Quote(wire.Name))
+		}
+		// A node need not trust its own issuer, so the check applies only if the current files pass it.
+		if err := verify(next); err != nil && verify(current.Load()) == nil {
+			cause, _, _ := strings.Cut(err.Error(), ": current time") // a text that changes would be logged at every poll
+			return errors.New("a peer with the same authorities would refuse the certificate: " + cause)
+		}
+		current.Store(next)
+		return nil
+	}
+	from.file.Refresh(apply) // Load may have been long ago
+	wire.TLS = base.Clone()
+	wire.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return current.Load(), nil }
+	return from.file.Follow(files, name, wire.Logger, apply)
+}
+
+// verify checks the certificate of c against its authorities, for both ends of a connection.
+func verify(c *tls.Config) error {
+	own, intermediates := c.Certificates[0], x509.NewCertPool()
+	for _, der := range own.Certificate[1:] {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			return err
+		}
+		intermediates.AddCert(cert)
+	}
+	as := func(usage x509.ExtKeyUsage) error {
+		_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
+		return err
+	}
+	return cmp.Or(as(x509.ExtKeyUsageServerAuth), as(x509.ExtKeyUsageClientAuth))
+}
