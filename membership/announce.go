@@ -49,15 +49,6 @@ func (l *List) update() {
 	l.ml.UpdateNode(time.Nanosecond)
 }
 
-// hasNews wakes announce. One token stands for any number of changes, of which the last
-// is told.
-func (l *List) hasNews() {
-	select {
-	case l.news <- struct{}{}:
-	default:
-	}
-}
-
 // haunted reports whether gossip holds a start of a node for alive that has failed or that
 // another one has followed.
 func (l *List) haunted() bool {

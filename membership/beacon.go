@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -41,14 +42,14 @@ type beacon struct {
 
 	foreign *foreigners
 
-	fresh chan struct{} // holds a token when somebody new was heard
+	fresh wait.Signal // holds a token when somebody new was heard
 
 	mu    sync.Mutex // guards heard
 	heard map[netip.AddrPort]time.Time
 }
 
 func newBeacon(a air, w *transport.Transport, l *logs, f *foreigners) *beacon {
-	return &beacon{air: a, wire: w, logs: l, foreign: f, self: w.Self().Addr, fresh: make(chan struct{}, 1), heard: map[netip.AddrPort]time.Time{}}
+	return &beacon{air: a, wire: w, logs: l, foreign: f, self: w.Self().Addr, fresh: wait.NewSignal(), heard: map[netip.AddrPort]time.Time{}}
 }
 
 // Discover returns who was heard of late.
@@ -72,24 +73,24 @@ func (b *beacon) run(ctx context.Context, wake func()) {
 	// Runs before the Wait above: it is what ends a listen that hears nothing.
 	defer b.air.Close()
 	hearing.Go(func() { b.listen(ctx) })
-	wait := beaconFirst
+	pause := beaconFirst
 	for {
 		if err := b.air.Send(b.wire.SealBeacon([]byte(b.self.String()))); err != nil {
 			b.logs.say(line{level: slog.LevelWarn, text: "no beacon can be sent: " + err.Error()})
 		}
-		timer := time.NewTimer(wait)
+		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return
 		case <-timer.C:
-			wait = min(2*wait, beaconMost)
+			pause = min(2*pause, beaconMost)
 		case <-b.fresh:
 			timer.Stop()
 			// The newcomer has nobody yet. It is answered by the next beacon, which goes out now
 			// and not when its turn comes.
 			wake()
-			if pause(ctx, beaconAnswer) != nil {
+			if !wait.Sleep(ctx, beaconAnswer) {
 				return
 			}
 		}
@@ -103,7 +104,7 @@ func (b *beacon) listen(ctx context.Context) {
 		n, from, err := b.air.Hear(buf)
 		if err != nil {
 			// A laptop changes its networks: there may be another one in a moment.
-			_ = pause(ctx, time.Second)
+			wait.Sleep(ctx, time.Second)
 			continue
 		}
 		if a, ours := b.read(buf[:n]); a.IsValid() {
@@ -143,21 +144,5 @@ func (b *beacon) hear(a netip.AddrPort) {
 	if b.heard[a] = time.Now(); known {
 		return
 	}
-	select {
-	case b.fresh <- struct{}{}:
-	default:
-	}
-}
-
-// pause is a sleep that ends with ctx: Close waits for every goroutine, and
-// none may sleep through it.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	b.fresh.Notify()
 }

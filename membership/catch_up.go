@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // When hundreds of nodes start together, each piece of news queues behind hundreds of others. One
@@ -17,7 +19,7 @@ const (
 
 // catchUp exchanges lists with a seed during and after a burst of news, until the List ends.
 func (l *List) catchUp() {
-	for left := 0; pause(l.ctx, time.Second+l.Backoff()+rand.N(catchUpPause*time.Duration(l.size()))) == nil; {
+	for left := 0; wait.Sleep(l.ctx, time.Second+l.Backoff()+rand.N(catchUpPause*time.Duration(l.size()))); {
 		l.mu.Lock()
 		if l.changes >= burstChanges && len(l.detector.nodes) >= pacedFrom/2 {
 			left = catchUpRounds

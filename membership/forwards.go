@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -65,8 +66,8 @@ type tracer struct {
 // may send everything from the node's own port back to the node.
 func (tr *tracer) run(ctx context.Context) {
 	l := tr.list
-	for wait := tracePause; pause(ctx, wait) == nil; {
-		if pause(ctx, l.port.load.dialBackoff()) != nil {
+	for pause := tracePause; wait.Sleep(ctx, pause); {
+		if !wait.Sleep(ctx, l.port.load.dialBackoff()) {
 			return
 		}
 		seeds := slices.DeleteFunc(l.Seeds(), l.at)
@@ -85,11 +86,11 @@ func (tr *tracer) run(ctx context.Context) {
 		wg.Wait()
 		switch {
 		case formed && !l.alone():
-			wait = rejoinEvery
+			pause = rejoinEvery
 		case !formed && tr.progressing():
-			wait = samplePause * time.Duration(len(seeds)+1)
+			pause = samplePause * time.Duration(len(seeds)+1)
 		default:
-			wait = tracePause
+			pause = tracePause
 		}
 	}
 }

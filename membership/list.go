@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -45,9 +46,9 @@ type List struct {
 	cancel context.CancelCauseFunc
 	tasks  sync.WaitGroup // goroutines that use ml
 	writer sync.WaitGroup // the one that writes the log, which memberlist needs to its very end
-	news   chan struct{}  // holds a token when own was changed
+	news   wait.Signal    // holds a token when own was changed
 
-	stirred chan struct{} // holds a token when the detector was told something
+	stirred wait.Signal   // holds a token when the detector was told something
 	dials   chan struct{} // holds a token for each ping that needs a new connection
 
 	rumours atomic.Pointer[rumours] // see Piggyback
@@ -106,9 +107,9 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	s := &seeker{list: l, sources: sources, rng: rand.New(rand.NewPCG(seed, seed)), pace: tunings[cfg.Pace], woken: make(chan struct{}, 1)}
+	s := &seeker{list: l, sources: sources, rng: rand.New(rand.NewPCG(seed, seed)), pace: tunings[cfg.Pace], woken: wait.NewSignal()}
 	l.callOut(cfg, s)
-	l.seekNow = s.wake
+	l.seekNow = s.woken.Notify
 	first := make(chan struct{})
 	l.tasks.Go(func() { s.run(l.ctx, func() { close(first) }) })
 	l.tasks.Go(l.announce)
@@ -137,7 +138,7 @@ func (l *List) callOut(cfg Config, s *seeker) {
 		}
 		b := newBeacon(cfg.air, cfg.Transport, l.logs, &l.port.foreign)
 		from.from = b
-		l.tasks.Go(func() { b.run(l.ctx, s.wake) })
+		l.tasks.Go(func() { b.run(l.ctx, s.woken.Notify) })
 		return // a second one would only say the same
 	}
 }
@@ -168,8 +169,8 @@ func newList(cfg Config, w wire) *List {
 		self:       self,
 		name:       gossipName(self.Name, self.Boot),
 		logs:       newLogs(cfg.Logger),
-		news:       make(chan struct{}, 1),
-		stirred:    make(chan struct{}, 1),
+		news:       wait.NewSignal(),
+		stirred:    wait.NewSignal(),
 		dials:      make(chan struct{}, maxPingDials),
 		detector:   newDetector(incarnation{self.Name, self.Boot}, tunings[cfg.Pace], cmp.Or(cfg.Seed, rand.Uint64())),
 		own:        meta{note: Note{Cluster: cfg.ClusterID}, zone: cfg.Zone, labels: maps.Clone(cfg.Labels)},
@@ -324,7 +325,7 @@ func (l *List) Note(n Note) {
 	}
 	l.mu.Unlock()
 	if !same {
-		l.hasNews()
+		l.news.Notify()
 	}
 	if candidate && l.seekNow != nil {
 		l.seekNow()
@@ -498,7 +499,7 @@ func (l *List) sweep(missed time.Duration) {
 	// through a broadcast, and any single broadcast may miss it.
 	for twin := range l.roster.twins {
 		if twin.name == l.self.Name && twin.boot < l.self.Boot {
-			l.hasNews()
+			l.news.Notify()
 		}
 	}
 }

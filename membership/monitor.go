@@ -142,7 +142,7 @@ func (l *List) see(s sight, err error) {
 	if pass {
 		l.record(s, now)
 	}
-	l.stir()
+	l.stirred.Notify()
 }
 
 // answered takes the answer to a ping of the detector.
@@ -152,7 +152,7 @@ func (l *List) answered(seq uint32) {
 	now := time.Now()
 	if s, back := l.detector.answered(seq, now); back {
 		l.record(s, now)
-		l.stir()
+		l.stirred.Notify()
 	}
 }
 
@@ -165,7 +165,7 @@ func (l *List) probeMissed(gossipName string) bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.detector.probeMissed(i)
-		l.stir()
+		l.stirred.Notify()
 	}
 	return busy
 }
@@ -184,15 +184,7 @@ func (l *List) alarmed(suspects []incarnation) {
 	for _, i := range suspects {
 		l.detector.alarmed(i)
 	}
-	l.stir()
-}
-
-// stir ends the idle wait of monitor.
-func (l *List) stir() {
-	select {
-	case l.stirred <- struct{}{}:
-	default:
-	}
+	l.stirred.Notify()
 }
 
 // gossipsToTheDead reports whether memberlist spends probes and packets on nodes that have failed

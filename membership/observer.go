@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -95,7 +96,8 @@ func (o *observer) run(ctx context.Context, tried func()) {
 			from.calls.Wait()
 		}
 	}()
-	retry := o.seeker.pace.firstRetry
+	retry := wait.Backoff{First: o.seeker.pace.firstRetry, Max: listingWait}
+	retry.Next() // the first pause is for a lost informant, not for a failed search
 	for ctx.Err() == nil {
 		followed := false
 		for from := range o.search(ctx) {
@@ -103,14 +105,14 @@ func (o *observer) run(ctx context.Context, tried func()) {
 				break
 			}
 		}
-		if retry = min(2*retry, listingWait); followed {
-			retry = o.seeker.pace.firstRetry
+		if followed {
+			retry.Reset()
 		} else {
 			o.seeker.list.change((*roster).failAll)
 			o.seeker.list.port.foreign.explain(ctx, o.wire)
 			tried()
 		}
-		_ = pause(ctx, retry)
+		retry.Sleep(ctx)
 	}
 }
 
@@ -170,13 +172,13 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 		b, err := o.wire.Call(call, from.name, methodListing, known)
 		cancel()
 		var members []*entry
-		wait := announceEvery
+		pause := announceEvery
 		switch remote, _ := errors.AsType[*transport.RemoteError](err); {
 		case remote != nil && remote.Code == transport.NotFound: // the first release
 			if followed && o.exchange(from.addr) != from {
 				return followed
 			}
-			members, wait = o.takeGossiped(), listingWait
+			members, pause = o.takeGossiped(), listingWait
 		case err != nil:
 			return followed
 		case len(b) == 0 && followed:
@@ -189,7 +191,7 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 		}
 		followed = true
 		mirrored()
-		_ = pause(ctx, wait)
+		wait.Sleep(ctx, pause)
 	}
 	return followed
 }

@@ -1,6 +1,10 @@
 package membership
 
-import "time"
+import (
+	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
+)
 
 // memberlist's types of news about a member.
 const (
@@ -50,10 +54,7 @@ func (l *List) pace(packet []byte) {
 		return
 	}
 	if pause := newsPause(l.size()) + l.Backoff(); pause > 0 {
-		select {
-		case <-time.After(pause):
-		case <-l.ctx.Done():
-		}
+		wait.Sleep(l.ctx, pause)
 	}
 }
 

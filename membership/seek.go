@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Rhythm of looking for others. The loop never ends: gossip does not speak to the
@@ -28,17 +30,9 @@ type seeker struct {
 	sources []*source
 	rng     *rand.Rand
 	pace    tuning
-	woken   chan struct{} // holds a token when a source has somebody new
+	woken   wait.Signal // holds a token when a source has somebody new
 
 	unanswered []netip.AddrPort // the seeds, when it was last logged that none answers
-}
-
-// wake makes the next round come at once. One token stands for any number of calls.
-func (s *seeker) wake() {
-	select {
-	case s.woken <- struct{}{}:
-	default:
-	}
 }
 
 // run looks for others until ctx ends, and then waits for the sources. It calls first after the

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -31,8 +33,8 @@ func (l *List) callVacatedSeeds() {
 			}
 			continue
 		}
-		wait := max(time.Since(since)/4-dialed, 0) + vacatedPause*time.Duration(l.size()) + l.port.load.dialBackoff()
-		if pause(l.ctx, wait) == nil && !l.at(seed) {
+		pause := max(time.Since(since)/4-dialed, 0) + vacatedPause*time.Duration(l.size()) + l.port.load.dialBackoff()
+		if wait.Sleep(l.ctx, pause) && !l.at(seed) {
 			began := time.Now()
 			l.Rejoin(seed)
 			dialed = time.Since(began)

@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // environmentEvery is how often a node checks that it still has its address and its data directory.
@@ -54,9 +55,7 @@ func (f *fault) text() string {
 // watch runs check until ctx ends. It reports a fault that two checks in a row have found.
 func (f *fault) watch(ctx context.Context, log *slog.Logger, what string, check func() error) {
 	for failed := false; ; {
-		select {
-		case <-time.After(environmentEvery):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, environmentEvery) {
 			return
 		}
 		err := check()

@@ -197,10 +197,7 @@ type watcher struct {
 // told, so what waits is bounded by the number of peers.
 func (t *Transport) tell(name string) {
 	t.news[name] = struct{}{}
-	select {
-	case t.newsy <- struct{}{}:
-	default:
-	}
+	t.newsy.Notify()
 }
 
 // announce runs the watchers, one change after the other.

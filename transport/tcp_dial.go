@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport/internal/tunnel"
 )
 
@@ -210,7 +211,7 @@ func (t *Transport) sendGossip(to netip.AddrPort, queue <-chan []byte) {
 	c, err := t.openTunnel(t.ctx, to, tunnel.RequestGossip, "")
 	if err != nil {
 		t.seen.mute.Add(1)
-		t.sleep(firstPause)
+		wait.Sleep(t.ctx, firstPause)
 		return
 	}
 	defer c.Close()
@@ -224,13 +225,5 @@ func (t *Transport) sendGossip(to netip.AddrPort, queue <-chan []byte) {
 		case <-c.Done():
 			return
 		}
-	}
-}
-
-// sleep returns after d, or when Close begins.
-func (t *Transport) sleep(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-t.ctx.Done():
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport/internal/tunnel"
 )
 
@@ -20,7 +21,7 @@ func (t *Transport) acceptTCP() {
 			if t.ctx.Err() == nil && t.firstWarning(err.Error()) {
 				t.log.Warn("cannot accept a TCP connection; retrying", "err", err)
 			}
-			t.sleep(firstPause)
+			wait.Sleep(t.ctx, firstPause)
 			continue
 		}
 		pending := t.tcp.pending.Add(raw, addrPort(raw.RemoteAddr()).Addr())

@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/internal/seal"
 )
@@ -82,7 +83,7 @@ type Transport struct {
 	joins   map[netip.AddrPort]*attempt // dials of addresses whose node is not known
 	open    map[Class]int               // streams of peers that run here
 	news    map[string]struct{}         // peers whose watchers may have to be told
-	newsy   chan struct{}
+	newsy   wait.Signal
 	warned  map[string]bool // the refusals that were logged
 
 	versions versionRange
@@ -145,7 +146,7 @@ func build(cfg Config) (*Transport, error) {
 		joins:      map[netip.AddrPort]*attempt{},
 		open:       map[Class]int{},
 		news:       map[string]struct{}{},
-		newsy:      make(chan struct{}, 1),
+		newsy:      wait.NewSignal(),
 		warned:     map[string]bool{},
 		versions:   allVersions,
 		meterOwner: lag.NewOwner(),

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
@@ -93,7 +94,7 @@ func (c *batchCall[T]) hangs(running context.Context) bool {
 		return false
 	case <-c.ctx.Done():
 	}
-	if !outlasts(running, lease) {
+	if !wait.Sleep(running, lease) {
 		return false
 	}
 	if !errors.Is(context.Cause(c.ctx), ErrDraining) {
@@ -106,16 +107,7 @@ func (c *batchCall[T]) hangs(running context.Context) bool {
 // overruns waits until running ends, or until one Lease after the call's timeout, and reports the latter.
 // Without a timeout it reports false at once.
 func (c *batchCall[T]) overruns(running context.Context) bool {
-	return c.timeout > 0 && outlasts(running, time.Until(c.began.Add(c.timeout).Add(c.executor.Options.Lease)))
-}
-
-// outlasts waits until ctx ends, for d at most, and reports whether it has not.
-func outlasts(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
+	return c.timeout > 0 && wait.Sleep(running, time.Until(c.began.Add(c.timeout).Add(c.executor.Options.Lease)))
 }
 
 // giveUp ends the attempts of a hung call as if the handler had returned the cause of its context's end.

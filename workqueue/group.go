@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
@@ -92,9 +93,7 @@ func (q *Queue[T]) GroupProgress(ctx context.Context, id TaskID) iter.Seq[Progre
 			if !yield(p) || info.Waiting.Reason != WaitGroup {
 				return
 			}
-			select {
-			case <-time.After(lookEvery):
-			case <-ctx.Done():
+			if !wait.Sleep(ctx, lookEvery) {
 				return
 			}
 		}

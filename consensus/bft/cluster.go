@@ -14,9 +14,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // cluster implements session.Cluster over connections to all replicas. It believes nothing that
@@ -32,8 +32,8 @@ type cluster struct {
 	ctx      context.Context // ends with close
 	stop     context.CancelFunc
 	work     sync.WaitGroup
-	sendable mailbox.Signal // the sender has something to do
-	greeted  mailbox.Signal // a replica has sent its charter, or refused the key
+	sendable wait.Signal // the sender has something to do
+	greeted  wait.Signal // a replica has sent its charter, or refused the key
 	routes   routes
 
 	mu          sync.Mutex
@@ -47,7 +47,7 @@ type cluster struct {
 	step        uint64  // the newest known step of cluster time
 	calls       calls
 	collections map[*collection]bool
-	waits       map[uint64]*wait
+	waits       map[uint64]*pendingWait
 	watches     int
 	lastWait    uint64
 	closed      bool
@@ -56,9 +56,9 @@ type cluster struct {
 func startCluster(charter Charter, member string, key ed25519.PrivateKey, o options) *cluster {
 	c := &cluster{
 		options: o, name: charter.Name, member: member, key: key, public: wire.PublicOf(key),
-		sendable: mailbox.NewSignal(), greeted: mailbox.NewSignal(), routes: newRoutes(),
+		sendable: wait.NewSignal(), greeted: wait.NewSignal(), routes: newRoutes(),
 		charter: charter, links: map[wire.Key]*link{}, suspects: map[string]bool{}, calls: calls{byID: map[uint64]*call{}},
-		collections: map[*collection]bool{}, waits: map[uint64]*wait{},
+		collections: map[*collection]bool{}, waits: map[uint64]*pendingWait{},
 	}
 	_, _ = rand.Read(c.id[:]) // never fails
 	c.ctx, c.stop = context.WithCancel(context.Background())

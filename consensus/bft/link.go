@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -47,7 +47,8 @@ func (l *link) up() bool { return l.conn != nil }
 // maintain keeps a link connected until ctx ends. It backs off only while the replica does not admit
 // the client: on a network that keeps cutting connections, longer pauses would cost the sessions.
 func (c *cluster) maintain(ctx context.Context, l *link) {
-	for pause := firstRedial; ctx.Err() == nil; pause = min(2*pause, lastRedial) {
+	retry := wait.Backoff{First: firstRedial, Max: lastRedial}
+	for ctx.Err() == nil {
 		began := time.Now()
 		c.mu.Lock()
 		version := c.charter.Version
@@ -64,9 +65,9 @@ func (c *cluster) maintain(ctx context.Context, l *link) {
 		}
 		c.mu.Unlock()
 		if admitted || time.Since(began) > wire.Heartbeat {
-			pause = firstRedial
+			retry.Reset()
 		}
-		_ = mailbox.Sleep(ctx, pause) // the loop checks ctx
+		retry.Sleep(ctx)
 	}
 }
 

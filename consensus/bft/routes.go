@@ -7,15 +7,15 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const maxQueuedEvents = 65536
 
 // routes passes events to the sessions that they are for, in order and on one goroutine.
 type routes struct {
-	ready mailbox.Signal
+	ready wait.Signal
 
 	mu        sync.Mutex
 	bySession map[command.SessionID][]*func(command.Event)
@@ -24,7 +24,7 @@ type routes struct {
 }
 
 func newRoutes() routes {
-	return routes{ready: mailbox.NewSignal(), bySession: map[command.SessionID][]*func(command.Event){}}
+	return routes{ready: wait.NewSignal(), bySession: map[command.SessionID][]*func(command.Event){}}
 }
 
 func (r *routes) add(id command.SessionID, fn func(command.Event)) (stop func()) {

@@ -15,8 +15,8 @@ import (
 // syncEvery is how often a quiet watch confirms that it is current. Views rely on it.
 const syncEvery = 2 * time.Second
 
-// wait is a watch that has read all there is. cluster.mu guards it.
-type wait struct {
+// pendingWait is a watch that has read all there is. cluster.mu guards it.
+type pendingWait struct {
 	request []byte
 	ready   map[wire.Key]bool // the replicas that say there is more
 	done    chan struct{}
@@ -87,7 +87,7 @@ func (c *cluster) await(ctx context.Context, q *command.Query, patience time.Dur
 	c.mu.Lock()
 	c.lastWait++
 	id := c.lastWait
-	w := &wait{request: (&wire.Wait{ID: id, Topic: q.Topic, Name: q.Name, After: q.Rev}).Encode(), ready: map[wire.Key]bool{}, done: make(chan struct{})}
+	w := &pendingWait{request: (&wire.Wait{ID: id, Topic: q.Topic, Name: q.Name, After: q.Rev}).Encode(), ready: map[wire.Key]bool{}, done: make(chan struct{})}
 	c.waits[id] = w
 	c.broadcast(wire.FrameWait, w.request)
 	c.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -32,7 +33,8 @@ func (e *Election) Keep(ctx context.Context, job func(context.Context, *Leadersh
 	if err != nil || job == nil {
 		return e.Run(ctx, job, opts...) // which refuses it
 	}
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	retry := wait.Backoff{First: minPause, Max: maxPause}
+	for {
 		var began time.Time
 		err := e.Run(ctx, func(ctx context.Context, l *Leadership) error {
 			began = time.Now()
@@ -45,9 +47,9 @@ func (e *Election) Keep(ctx context.Context, job func(context.Context, *Leadersh
 		case !led && (isFinal(err) || r.Session() != nil && !r.Session().Valid()):
 			return err // after a job it could be the job's own error, so the next campaign decides
 		case led && (err == nil || time.Since(began) >= healthyRun):
-			pause = minPause
+			retry.Reset()
 		}
-		if !e.pause(ctx, pause-rand.N(pause/4), err) {
+		if pause := retry.Next(); !e.pause(ctx, pause-rand.N(pause/4), err) {
 			return fmt.Errorf("campaign for %s: %w", display.Quote(e.name), consensus.ErrClosed)
 		}
 	}

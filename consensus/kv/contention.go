@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/turn"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // contention decides when a transaction that met a conflict runs again. The caller nearest to the
@@ -73,7 +74,7 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 	// would need half a million runs.
 	if !first {
 		paused := time.Now()
-		turn.Sleep(ctx, rand.N(1+min(took<<min(c.conflicts.Count-1, 10), time.Second)))
+		wait.Sleep(ctx, rand.N(1+min(took<<min(c.conflicts.Count-1, 10), time.Second)))
 		c.conflicts.Waited(paused, time.Now())
 	}
 	if ctx.Err() != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Resync makes a watch go on where it would end with [ErrCompacted]. It reads the prefix again and
@@ -35,10 +36,8 @@ func (k *KV) watchResyncing(ctx context.Context, prefix string, o read, yield fu
 	err := k.watch(ctx, prefix, o, deliver)
 	for more && started && (errors.Is(err, ErrCompacted) || errors.Is(err, consensus.ErrOverloaded)) {
 		if errors.Is(err, consensus.ErrOverloaded) {
-			select {
-			case <-ctx.Done():
+			if !wait.Sleep(ctx, overloadPause) {
 				return context.Cause(ctx)
-			case <-time.After(overloadPause):
 			}
 		}
 		err = k.resync(ctx, prefix, known, deliver)

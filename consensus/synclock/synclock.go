@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -68,7 +69,8 @@ func (l *Locker) Lock() {
 			<-l.turn
 		}
 	}()
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+	retry := wait.Backoff{First: firstRetry, Max: lastRetry}
+	for {
 		h, err := l.mutex.Lock(context.Background(), l.opts...)
 		if err == nil {
 			l.current.Store(&held{h, context.AfterFunc(h.Context(), func() {
@@ -78,7 +80,7 @@ func (l *Locker) Lock() {
 			return
 		}
 		l.onError(fmt.Errorf("synclock: Lock will retry: %w", err))
-		time.Sleep(wait)
+		time.Sleep(retry.Next())
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // batchDelay is how long the record of a complete transaction waits for others to be deleted with.
@@ -32,7 +33,7 @@ func (c *cleanup) add(s *session.Session, r records, transaction string, how ret
 	done := s.Running()
 	s.Keeper().Go(func(ctx context.Context) {
 		defer done()
-		sleep(ctx, batchDelay)
+		wait.Sleep(ctx, batchDelay)
 		_ = r.retireAll(ctx, c.take()) // recovery deletes the records that stay, and outcome keys expire
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // grace is how long the second phase may outlast the caller's context, and how long the deletion
@@ -282,7 +283,7 @@ func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
 	caller, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer context.AfterFunc(ctx, func() {
-		sleep(caller, grace)
+		wait.Sleep(caller, grace)
 		stop()
 	})()
 	detached, cancel := context.WithTimeout(caller, max(tx.c.timeout, grace))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 var (
@@ -162,7 +163,8 @@ func (p *SQL) finish(ctx context.Context, command string, id ID) error {
 
 // finishOn reports whether it was this call that finished the branch.
 func finishOn(ctx context.Context, c *connection, statement string, id ID) (found bool, err error) {
-	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
+	retry := wait.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
+	for {
 		if err = c.exec(ctx, statement); err == nil {
 			return true, nil
 		}
@@ -172,7 +174,7 @@ func finishOn(ctx context.Context, c *connection, statement string, id ID) (foun
 			return false, nil
 		case failed == nil && sqlState(err) == sqlStateDenied:
 			return false, fmt.Errorf("only the role %s or a superuser can finish the branch: %w", display.Quote(owner.String), err)
-		case failed != nil || sqlState(err) != sqlStateBusy || !sleep(ctx, wait):
+		case failed != nil || sqlState(err) != sqlStateBusy || !retry.Sleep(ctx):
 			return false, err
 		}
 	}

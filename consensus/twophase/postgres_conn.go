@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 var errLeftOpen = fmt.Errorf("%w: the function left Rows or a transaction open; close them, and use the context that it is given", consensus.ErrInvalid)
@@ -45,7 +46,7 @@ func (c *connection) watch(ctx context.Context) (stop func()) {
 	done := make(chan struct{})
 	prevent := context.AfterFunc(ctx, func() {
 		defer close(done)
-		if sleep(watching, overdue/2) {
+		if wait.Sleep(watching, overdue/2) {
 			c.broken.Store(true)
 			_ = c.raw.Close() // the interrupted call reports the failure
 		}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -76,7 +78,7 @@ func overflow(ctx context.Context, db *sql.DB, attempt func()) {
 	db.SetMaxOpenConns(raised)
 	go attempt()
 	for range 50 {
-		if !sleep(ctx, time.Millisecond) || db.Stats().OpenConnections >= raised {
+		if !wait.Sleep(ctx, time.Millisecond) || db.Stats().OpenConnections >= raised {
 			break
 		}
 	}

@@ -128,15 +128,3 @@ func (r records) currentEra(ctx context.Context) (era, error) {
 func (r records) eraAt(rev kv.Rev) era {
 	return era{fmt.Sprintf("%016x", r.client.Genesis()), fmt.Sprintf("%06x", command.IncarnationOf(command.Rev(rev)))}
 }
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -47,20 +48,20 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		return err
 	}
 	var warned time.Time
-	for wait := patience; ; {
-		err := c.host.Election(Prefix+c.name).Run(callctx.WithWorkHeadroom(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, wait) })
+	for limit := patience; ; {
+		err := c.host.Election(Prefix+c.name).Run(callctx.WithWorkHeadroom(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, limit) })
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, errHandOver):
-			wait = longPatience
+			limit = longPatience
 		case errors.Is(err, consensus.ErrClosed) || !errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown):
 			return c.wrap(err)
 		case time.Since(warned) >= time.Minute:
 			warned = time.Now()
 			c.logger().Warn("twophase: this node cannot campaign to be the recoverer, and keeps trying", "err", display.Text(err.Error()))
 		}
-		sleep(ctx, interval)
+		wait.Sleep(ctx, interval)
 	}
 }
 
@@ -87,8 +88,8 @@ type round struct {
 	unverified string // why the participant's word that a branch is finished does not count
 }
 
-// lead recovers until ctx ends, or until it has failed for the time wait and another node can take over.
-func (c *Coordinator) lead(ctx context.Context, l *election.Leadership, wait time.Duration) error {
+// lead recovers until ctx ends, or until it has failed for the time limit and another node can take over.
+func (c *Coordinator) lead(ctx context.Context, l *election.Leadership, limit time.Duration) error {
 	r := &recoverer{Coordinator: c, log: c.logger(), rounds: map[string]*round{}}
 	defer series.Attach(kv.KeeperOf(c.records.store), r.metrics)()
 	for s := range c.bySQL {
@@ -110,9 +111,9 @@ func (c *Coordinator) lead(ctx context.Context, l *election.Leadership, wait tim
 		})
 	}
 	// Half an interval later, the passes of healthy participants are complete.
-	sleep(ctx, interval/2)
+	wait.Sleep(ctx, interval/2)
 	wg.Go(func() { r.conclude(ctx, l) })
-	err := r.awaitHandOver(ctx, wait)
+	err := r.awaitHandOver(ctx, limit)
 	stop()
 	wg.Wait()
 	return err
@@ -120,15 +121,15 @@ func (c *Coordinator) lead(ctx context.Context, l *election.Leadership, wait tim
 
 // awaitHandOver returns errHandOver when another node should recover, or nil when ctx ends. The cause
 // of a failure may be this node's route, pool, role or settings.
-func (r *recoverer) awaitHandOver(ctx context.Context, wait time.Duration) error {
-	for healthy := time.Now(); sleep(ctx, interval); {
+func (r *recoverer) awaitHandOver(ctx context.Context, limit time.Duration) error {
+	for healthy := time.Now(); wait.Sleep(ctx, interval); {
 		rounds := r.lastRounds()
 		rep := r.report(rounds, Report{})
 		switch {
 		case len(rounds) < len(r.names): // a slow first pass gets its time
 		case len(rep.Unreachable) == 0 && !slices.ContainsFunc(rep.InDoubt, func(d Doubt) bool { return d.Err != "" }):
-			healthy, wait = time.Now(), patience
-		case time.Since(healthy) >= wait:
+			healthy, limit = time.Now(), patience
+		case time.Since(healthy) >= limit:
 			if all, err := r.host.Election(Prefix + r.name).Candidates(ctx); err == nil && len(all) > 1 {
 				r.log.Info("twophase: recovery keeps failing on this node, so another node takes over")
 				return errHandOver
@@ -245,7 +246,7 @@ func (r *recoverer) survey(ctx context.Context, part string, last, next *round) 
 		next.seen[b.id] = true
 	}
 	if slices.ContainsFunc(branches, func(b listed) bool { return !last.seen[b.id] }) {
-		sleep(ctx, settle)
+		wait.Sleep(ctx, settle)
 		if branches, err = r.list(ctx, part); err != nil {
 			return nil, era{}, err
 		}

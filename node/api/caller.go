@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -166,9 +167,7 @@ func (h *Handler) awaitCredentialEnd(ctx context.Context, c *caller) error {
 		case c.token != "" && h.tokens.Load().Name(c.token) != c.Name:
 			return refuse(errUnauthenticated, "the token was removed")
 		}
-		select {
-		case <-time.After(credentialPoll):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, credentialPoll) {
 			return nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
 
@@ -101,7 +102,7 @@ type backlog struct {
 	rev        kv.Rev // of the last change that was added
 	skipSynced bool   // the first one repeats that of the snapshot
 
-	added, emptied chan struct{}
+	added, emptied wait.Signal
 
 	mu      sync.Mutex
 	changes []*pb.Change
@@ -114,16 +115,9 @@ func costOf(c *pb.Change) int {
 	return len(e.GetKey()) + len(e.GetBinaryKey()) + len(e.GetValue()) + 2*elementBytes
 }
 
-func notify(signal chan struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default:
-	}
-}
-
 // forward sends the changes until the watch fails or ctx ends.
 func (b *backlog) forward(ctx context.Context, send func(*pb.Change) error) error {
-	b.added, b.emptied = make(chan struct{}, 1), make(chan struct{}, 1)
+	b.added, b.emptied = wait.NewSignal(), wait.NewSignal()
 	defer b.share.release()
 	var filler sync.WaitGroup
 	defer filler.Wait()
@@ -200,7 +194,7 @@ func (b *backlog) add(c *pb.Change, shared bool) bool {
 		c.Entry.Value = bytes.Clone(c.Entry.Value)
 	}
 	b.changes, b.size = append(b.changes, c), size
-	notify(b.added)
+	b.added.Notify()
 	return true
 }
 
@@ -220,6 +214,6 @@ func (b *backlog) removeFirst() {
 	b.share.try(b.size)
 	if b.changes[0], b.changes = nil, b.changes[1:]; len(b.changes) == 0 {
 		b.changes = nil
-		notify(b.emptied)
+		b.emptied.Notify()
 	}
 }

@@ -36,6 +36,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/attach"
 )
@@ -104,7 +105,7 @@ type Catalog struct {
 	mu       sync.RWMutex // guards what follows, and orders tasks.Go before tasks.Wait
 	tables   map[string]*table
 	refusals map[string]refusal // by service; see refusalPause
-	unknown  []chan struct{}    // table.evict, oldest first; see maxUnknown
+	unknown  []wait.Signal      // table.evict, oldest first; see maxUnknown
 }
 
 // Open returns the catalogue of h's cluster. It makes no network call. If h or cfg is invalid,
@@ -138,7 +139,7 @@ func newCatalog(h Host, cfg Config) *Catalog {
 	cfg.TTL, cfg.Logger = cmp.Or(cfg.TTL, defaultTTL), cmp.Or(cfg.Logger, slog.Default())
 	c := &Catalog{host: h, cfg: cfg, tables: map[string]*table{}}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.registrar = registrar{catalog: c, wake: make(chan struct{}, 1), changed: make(chan struct{}), all: map[string]*Registration{}, dirty: map[*Registration]bool{}}
+	c.registrar = registrar{catalog: c, wake: wait.NewSignal(), changed: make(chan struct{}), all: map[string]*Registration{}, dirty: map[*Registration]bool{}}
 	c.admission.turn, c.counters.services = make(chan struct{}, 1), map[string]*counts{}
 	return c
 }
@@ -182,25 +183,6 @@ func (c *Catalog) spawn(f func()) error {
 
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", consensus.ErrInvalid, fmt.Sprintf(format, args...))
-}
-
-// signal wakes the receiver of a channel with capacity 1.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// sleep waits for d and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 func isNil(h Host) bool {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Check decides whether an instance is healthy. It runs on the node that registered the instance.
@@ -28,8 +29,8 @@ type Check struct {
 	// healthy again. The defaults are 2 and 1.
 	Fall, Rise int
 
-	invalid error         // of the constructor's argument
-	wake    chan struct{} // starts the next probe early
+	invalid error       // of the constructor's argument
+	wake    wait.Signal // starts the next probe early
 }
 
 // minInterval catches a number without a unit, such as Every: 5.
@@ -103,7 +104,7 @@ func TTL(d time.Duration) (c Check, beat func(error)) {
 		last   time.Time
 		result = errors.New("no heartbeat yet")
 	)
-	wake := make(chan struct{}, 1)
+	wake := wait.NewSignal()
 	c = Check{Every: min(max(d/4, minInterval), time.Second), Fall: 1, wake: wake, Probe: func(context.Context) error {
 		mu.Lock()
 		defer mu.Unlock()
@@ -119,7 +120,7 @@ func TTL(d time.Duration) (c Check, beat func(error)) {
 		mu.Lock()
 		last, result = time.Now(), err
 		mu.Unlock()
-		signal(wake)
+		wake.Notify()
 	}
 }
 

@@ -104,7 +104,7 @@ func (c *Catalog) followGossip() {
 		c.mu.RLock()
 		for _, t := range c.tables {
 			if t.dependsOnGossip() {
-				signal(t.outdated)
+				t.outdated.Notify()
 			}
 		}
 		c.mu.RUnlock()

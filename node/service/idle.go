@@ -25,7 +25,7 @@ func (c *Catalog) noteUnknown(t *table) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.unknown = append(c.unknown, t.evict); len(c.unknown) > maxUnknown {
-		signal(c.unknown[0])
+		c.unknown[0].Notify()
 		c.unknown = c.unknown[1:]
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 // keep their order.
 type registrar struct {
 	catalog *Catalog
-	wake    chan struct{}
+	wake    wait.Signal
 
 	mu      sync.Mutex
 	all     map[string]*Registration // by key; a closed one stays until its key is deleted
@@ -75,7 +76,7 @@ func (g *registrar) queue(r *Registration) {
 	r.record.Healthy, r.changed, r.refused = r.record.Reason == "", time.Now(), nil
 	r.wanted++
 	g.dirty[r] = true
-	signal(g.wake)
+	g.wake.Notify()
 }
 
 // notify wakes the callers that wait for a write. g.mu is held.
@@ -103,7 +104,7 @@ func (g *registrar) run() {
 			err = g.serve(s)
 		} else if !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
 			g.refuseAll(err)
-			sleep(c.ctx, retryPause)
+			wait.Sleep(c.ctx, retryPause)
 		}
 	}
 	if c.ctx.Err() != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -29,14 +30,14 @@ const (
 type table struct {
 	name     string
 	opened   time.Time
-	outdated chan struct{} // asks for a new snapshot
+	outdated wait.Signal   // asks for a new snapshot
 	loaded   chan struct{} // closed with the first snapshot
 	denied   chan struct{} // closed if a read is refused; see refusal
 	refusal  error
 	current  atomic.Pointer[snapshot]
 	used     atomic.Bool
-	known    atomic.Bool   // it has had an instance, here or in a failover catalogue, or a watcher
-	evict    chan struct{} // asks to drop it unless it is known
+	known    atomic.Bool // it has had an instance, here or in a failover catalogue, or a watcher
+	evict    wait.Signal // asks to drop it unless it is known
 
 	failoverWarning throttle
 
@@ -74,8 +75,8 @@ func (c *Catalog) table(name string) (*table, error) {
 		return nil, context.Cause(c.ctx)
 	}
 	if t = c.tables[name]; t == nil {
-		t = &table{name: name, opened: time.Now(), outdated: make(chan struct{}, 1), loaded: make(chan struct{}), denied: make(chan struct{})}
-		t.absent, t.evict = map[string]absence{}, make(chan struct{}, 1)
+		t = &table{name: name, opened: time.Now(), outdated: wait.NewSignal(), loaded: make(chan struct{}), denied: make(chan struct{})}
+		t.absent, t.evict = map[string]absence{}, wait.NewSignal()
 		c.tables[name] = t
 		if name != allServices {
 			c.counters.update(name, nil)
@@ -132,7 +133,7 @@ func (c *Catalog) follow(ctx context.Context, t *table) {
 			opts = append(opts, kv.Stale(consensus.AnyAge))
 		}
 		err = c.watch(t, c.keys.Watch(ctx, prefix, opts...), func() {})
-		sleep(ctx, retryPause)
+		wait.Sleep(ctx, retryPause)
 	}
 }
 
@@ -167,13 +168,13 @@ func (c *Catalog) watch(t *table, changes func(func(kv.Change, error) bool), loa
 			t.replace(initial)
 			initial = nil
 			loaded()
-			signal(t.outdated)
+			t.outdated.Notify()
 		case change.Kind == kv.Delete && (change.Expired || change.Resynced):
 			t.markAbsent(key, change.Expired)
-			signal(t.outdated)
+			t.outdated.Notify()
 		case change.Kind == kv.Put || change.Kind == kv.Delete:
 			t.set(key, e)
-			signal(t.outdated)
+			t.outdated.Notify()
 		}
 		t.mu.Unlock()
 	}
@@ -231,7 +232,7 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 				return
 			}
 		case <-sweep:
-			signal(t.outdated)
+			t.outdated.Notify()
 		case <-t.outdated:
 			t.mu.Lock()
 			if next := t.sweep(&c.gossip); next > 0 {

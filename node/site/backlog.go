@@ -35,7 +35,7 @@ func (l *link) enqueue(k *call) {
 	} else {
 		l.queue = append(l.queue, k)
 	}
-	signal(l.ready)
+	l.ready.Notify()
 }
 
 func (k *call) bulk() bool { return k.kind == frameDo && flow.LineOf(k.op, len(k.body)) != flow.Prompt }
@@ -99,7 +99,7 @@ func (l *link) ended(k *call, answered bool) {
 		b.window.Drop(k.parcel, now)
 	}
 	if len(b.held) > 0 {
-		signal(l.ready)
+		l.ready.Notify()
 	}
 }
 

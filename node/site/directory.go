@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/service"
@@ -54,7 +55,7 @@ func (d *directory) start() {
 	d.once.Do(func() {
 		d.spawn(d.follow)
 		d.spawn(func() {
-			for await(d.ctx, reviewEvery, nil) {
+			for wait.Sleep(d.ctx, reviewEvery) {
 				d.paths.review(time.Now())
 				d.publish()
 			}
@@ -71,7 +72,7 @@ func (d *directory) follow() {
 			d.list(instances, err)
 			d.publish()
 		}
-		if !await(d.ctx, time.Second, nil) {
+		if !wait.Sleep(d.ctx, time.Second) {
 			return
 		}
 	}
@@ -127,7 +128,7 @@ func (d *directory) poll(gateway string) {
 		if first {
 			d.publish()
 		}
-		if gone || !await(d.ctx, probeEvery-time.Since(began), nil) {
+		if gone || !wait.Sleep(d.ctx, probeEvery-time.Since(began)) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -57,7 +58,7 @@ type executor struct {
 type job struct {
 	cancel   context.CancelFunc
 	consumed atomic.Uint64 // of a watch, in the units of frame.cost
-	credited chan struct{}
+	credited wait.Signal
 }
 
 // serveSite executes a stream that another gateway has passed on.
@@ -135,7 +136,7 @@ func (x *executor) handle(f frame) error {
 	case frameCredit:
 		if j != nil {
 			j.consumed.Add(f.args[0])
-			signal(j.credited)
+			j.credited.Notify()
 		}
 	case frameRoute:
 		return x.route(command.SessionID(f.id))
@@ -167,7 +168,7 @@ func (x *executor) start(f frame) error {
 	ctx, cancel := context.WithCancel(x.ctx)
 	j := &job{cancel: cancel}
 	if f.kind == frameWatch {
-		j.credited = make(chan struct{}, 1)
+		j.credited = wait.NewSignal()
 	}
 	x.mu.Lock()
 	x.running[f.id] = j

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -172,7 +173,7 @@ func (p *pipe) Cancel() { _ = p.end.Close() }
 
 // outbox queues frames from many goroutines for one writer, which sends them in batches.
 type outbox struct {
-	ready chan struct{}
+	ready wait.Signal
 
 	mu    sync.Mutex
 	buf   []byte
@@ -182,7 +183,7 @@ type outbox struct {
 // outboxLimit is the size above which senders wait.
 const outboxLimit = 1 << 20
 
-func newOutbox() *outbox { return &outbox{ready: make(chan struct{}, 1)} }
+func newOutbox() *outbox { return &outbox{ready: wait.NewSignal()} }
 
 // send queues f, and waits for space first. It reports false if ctx ended before there was any.
 func (o *outbox) send(ctx context.Context, f frame) bool {
@@ -191,7 +192,7 @@ func (o *outbox) send(ctx context.Context, f frame) bool {
 	}
 	defer o.mu.Unlock()
 	o.buf = f.append(o.buf)
-	signal(o.ready)
+	o.ready.Notify()
 	return true
 }
 
@@ -204,7 +205,7 @@ func (o *outbox) sendMessage(ctx context.Context, kind byte, id uint64, m comman
 	defer o.mu.Unlock()
 	f := frame{kind: kind, id: id, body: command.Encode(m)}
 	o.buf = f.append(o.buf)
-	signal(o.ready)
+	o.ready.Notify()
 	return f.cost(), true
 }
 
@@ -233,7 +234,7 @@ func (o *outbox) push(f frame) bool {
 		return false
 	}
 	o.buf = f.append(o.buf)
-	signal(o.ready)
+	o.ready.Notify()
 	return true
 }
 
@@ -269,24 +270,4 @@ func (o *outbox) run(ctx context.Context, c conn) {
 			return
 		}
 	}
-}
-
-// signal wakes the receiver of a channel with capacity 1.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// await waits for d or until wake signals, and reports whether ctx is still live.
-func await(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

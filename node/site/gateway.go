@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
@@ -206,7 +207,8 @@ func (g *gateway) register(catalog *service.Catalog) error {
 	}
 	self := service.Instance{Name: GatewayService, Addr: g.node.Addr(), WANAddr: g.wan.Self().Addr.String(), Meta: map[string]string{"site": g.cfg.Site}}
 	_, err := catalog.Register(g.ctx, self)
-	for pause := time.Second; errors.Is(err, consensus.ErrOverloaded) && await(g.ctx, pause, nil); pause = min(2*pause, maxFullPause) {
+	retry := wait.Backoff{First: time.Second, Max: maxFullPause}
+	for errors.Is(err, consensus.ErrOverloaded) && retry.Sleep(g.ctx) {
 		_, err = catalog.Register(g.ctx, self) // the catalogue logs each refusal
 	}
 	if err != nil {

@@ -14,11 +14,12 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // link is one stream of a client. client.mu guards the fields that change.
 type link struct {
-	ready   chan struct{} // wakes the writer
+	ready   wait.Signal   // wakes the writer
 	down    chan struct{} // closed when the stream has ended
 	control []byte        // frames other than calls, which are written first
 	queue   []*call
@@ -30,7 +31,7 @@ type link struct {
 func (l *link) tell(f frame) {
 	if l != nil {
 		l.control = f.append(l.control)
-		signal(l.ready)
+		l.ready.Notify()
 	}
 }
 
@@ -51,7 +52,8 @@ func (c *client) start() {
 // connect keeps a link until the client ends, and then ends its sessions.
 func (c *client) connect() {
 	var gateway string
-	for pause := firstPause; c.ctx.Err() == nil; {
+	retry := wait.Backoff{First: firstPause, Max: lastPause}
+	for c.ctx.Err() == nil {
 		began, news := time.Now(), c.dir.view.Load().replaced
 		var err error
 		gateway, err = c.connectOnce(gateway)
@@ -60,12 +62,11 @@ func (c *client) connect() {
 		c.mu.Unlock()
 		switch {
 		case gateway == "": // only the directory can help
-			await(c.ctx, lastPause, news)
+			wait.SleepOr(c.ctx, lastPause, news)
 		case time.Since(began) > lastPause:
-			pause = firstPause
+			retry.Reset()
 		default:
-			await(c.ctx, pause, nil)
-			pause = min(2*pause, lastPause)
+			retry.Sleep(c.ctx)
 		}
 	}
 	if !errors.Is(context.Cause(c.ctx), ErrSiteChanged) {
@@ -137,7 +138,7 @@ func (c *client) meet(genesis uint64) bool {
 
 // up makes a link that names the sessions, and then sends the waiting calls in their order.
 func (c *client) up() *link {
-	l := &link{ready: make(chan struct{}, 1), down: make(chan struct{}), watches: map[uint64]*watch{}, backlog: newBacklog()}
+	l := &link{ready: wait.NewSignal(), down: make(chan struct{}), watches: map[uint64]*watch{}, backlog: newBacklog()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id := range c.routes {
@@ -146,7 +147,7 @@ func (c *client) up() *link {
 	for _, id := range slices.Sorted(maps.Keys(c.calls)) {
 		l.enqueue(c.calls[id])
 	}
-	signal(l.ready)
+	l.ready.Notify()
 	c.link = l
 	close(c.relinked)
 	c.relinked = make(chan struct{})
@@ -200,7 +201,7 @@ func (c *client) take(l *link, batch []byte) []byte {
 			batch = k.outgoing().append(batch)
 		}
 	}
-	signal(l.ready) // there may be more
+	l.ready.Notify() // there may be more
 	return batch
 }
 
@@ -237,7 +238,7 @@ func (c *client) receive(l *link, f frame) error {
 		err = w.add(event, f.cost())
 	case w != nil && f.kind == frameFailure:
 		w.err = errorOf(f, consensus.Staleness{})
-		signal(w.ready)
+		w.ready.Notify()
 	}
 	c.mu.Unlock()
 	if f.kind == frameEvent && route != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // mirrorRetry is the pause after a mirror has failed for a reason that may pass.
@@ -42,7 +43,7 @@ func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
 			warned = time.Now()
 			s.dir.host.Logger.Warn("a mirror waits because its source has changed", "error", err)
 		}
-		if !await(ctx, 5*mirrorRetry, s.dir.ctx.Done()) {
+		if !wait.SleepOr(ctx, 5*mirrorRetry, s.dir.ctx.Done()) {
 			return nil
 		}
 	}
@@ -91,10 +92,11 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 	dir := r.client.dir
 	log := dir.host.Logger.With("site", r.Name(), "from", display.Name(from), "to", display.Name(to))
 	var warned time.Time
-	for pause := mirrorRetry; ; pause = min(2*pause, maxFullPause) {
+	retry := wait.Backoff{First: mirrorRetry, Max: maxFullPause}
+	for {
 		// Each attempt has a leadership of its own, which fences the last one's unanswered writes.
 		err := dir.node.Election(MirrorPrefix+to).Run(ctx, func(ctx context.Context, l *election.Leadership) error {
-			m := &mirror{remote: r, from: from, to: to, local: dir.node.KV(""), guard: kv.Guard(l), log: log, maySkip: pause >= skipPause}
+			m := &mirror{remote: r, from: from, to: to, local: dir.node.KV(""), guard: kv.Guard(l), log: log, maySkip: retry.Peek() >= skipPause}
 			return m.run(ctx)
 		})
 		switch {
@@ -110,9 +112,9 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 			log.Warn("a mirror has failed and tries again", "error", err)
 		}
 		if !errors.Is(err, consensus.ErrOverloaded) { // in a full store, each attempt may fetch all keys in vain
-			pause = mirrorRetry
+			retry.Reset()
 		}
-		await(ctx, pause, nil)
+		retry.Sleep(ctx)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -176,7 +177,7 @@ func (d *directory) trace(ctx context.Context, own feed) (loop []string, err err
 type loopCheck struct {
 	passed bool
 	next   time.Time
-	pause  time.Duration
+	retry  wait.Backoff
 }
 
 // checkLoop refuses a mirror that closes a loop, if a check is due. If a gateway cannot tell, as
@@ -192,8 +193,9 @@ func (m *mirror) checkLoop(ctx context.Context) error {
 			display.Text(strings.Join(loop, ", ")), mirrorSilence)
 	}
 	if c.passed = err == nil; !c.passed {
-		c.pause = min(max(2*c.pause, time.Second), maxTracePause)
-		if c.next = time.Now().Add(c.pause); c.pause >= time.Minute {
+		c.retry.First, c.retry.Max = time.Second, maxTracePause
+		pause := c.retry.Next()
+		if c.next = time.Now().Add(pause); pause >= time.Minute {
 			m.log.Warn("a mirror cannot check whether it is part of a cycle", "error", err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // This file decides whether a mirror may follow a source whose state was replaced. The copy may then
@@ -184,7 +185,7 @@ func (m *mirror) refuse(ctx context.Context, source sourceID) error {
 		}
 	}
 	dir, detach := m.remote.client.dir, series.Attach(kv.KeeperOf(m.local), m.metrics)
-	if !dir.spawn(func() { defer detach(); await(dir.ctx, refusalLinger, nil) }) {
+	if !dir.spawn(func() { defer detach(); wait.Sleep(dir.ctx, refusalLinger) }) {
 		detach()
 	}
 	return refusal

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
@@ -19,7 +20,7 @@ const leaderlessAfter = 1500 * time.Millisecond
 // monitor keeps the gateway's own health and its paths current until it stops.
 func (g *gateway) monitor() {
 	led, reachable := time.Now(), map[string]bool{}
-	for await(g.ctx, reviewEvery, nil) {
+	for wait.Sleep(g.ctx, reviewEvery) {
 		led = g.checkHealth(led)
 		now := time.Now()
 		g.paths.review(now)
@@ -140,19 +141,19 @@ func (g *gateway) probe(ctx context.Context, name string) {
 	for connected := false; ; {
 		began := time.Now()
 		p, err := g.ping(ctx, name)
-		wait := probeEvery - time.Since(began)
+		pause := probeEvery - time.Since(began)
 		switch {
 		case err != nil:
 			connected = false
 		case !connected && len(samples) == 0: // this round trip may include a handshake
-			connected, wait = true, 0
+			connected, pause = true, 0
 		default:
 			samples = append(samples[max(0, len(samples)-rttSamples+1):], time.Since(began))
 			seen.heard, seen.genesis, seen.serving, seen.rtt = time.Now(), p.Genesis, p.Serving, slices.Min(samples)
 			seen.live = p.Live
 			g.paths.set(site, name, seen)
 		}
-		if !await(ctx, wait, nil) {
+		if !wait.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/service"
@@ -177,11 +178,11 @@ func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 	return func(yield func(*service.Catalog) bool) {
 		v := d.view.Load()
 		for ; !v.settled; v = d.view.Load() {
-			wait := anyReportWait
+			pause := anyReportWait
 			if v.problem == nil {
-				wait = allReportsWait
+				pause = allReportsWait
 			}
-			if wait -= time.Since(began); wait <= 0 || !await(d.ctx, wait, v.replaced) {
+			if pause -= time.Since(began); pause <= 0 || !wait.SleepOr(d.ctx, pause, v.replaced) {
 				break
 			}
 		}

@@ -3,13 +3,15 @@ package site
 import (
 	"fmt"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // logStalls warns once a minute while calls or watches have waited for silentAfter. Without it, one
 // whose context has no deadline would never show the cause.
 func (c *client) logStalls() {
 	var warned time.Time
-	for fine := time.Now(); await(c.ctx, time.Second, nil); {
+	for fine := time.Now(); wait.Sleep(c.ctx, time.Second); {
 		switch why := c.stall(); {
 		case why == nil:
 			fine = time.Now()

@@ -7,11 +7,12 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // watch is a watch on one link. client.mu guards the fields that change.
 type watch struct {
-	ready      chan struct{}
+	ready      wait.Signal
 	events     []command.Event // not taken yet
 	cost       uint64          // of events
 	unconsumed uint64          // received and not credited
@@ -23,7 +24,7 @@ func (w *watch) add(e command.Event, cost uint64) error {
 		return errors.New("the gateway sent more of a watch than it was allowed to")
 	}
 	w.events, w.cost, w.unconsumed = append(w.events, e), w.cost+cost, w.unconsumed+cost
-	signal(w.ready)
+	w.ready.Notify()
 	return nil
 }
 
@@ -54,7 +55,7 @@ func (c *client) Watch(ctx context.Context, topic command.Topic, name string, fr
 // watchOnce waits for a link and watches on it. It returns nil if the link or the consumer is gone.
 func (c *client) watchOnce(ctx context.Context, request frame, deliver func(command.Event) bool) error {
 	c.start()
-	w := &watch{ready: make(chan struct{}, 1)}
+	w := &watch{ready: wait.NewSignal()}
 	c.mu.Lock()
 	l, over := c.link, c.relinked
 	if l != nil {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // depth bounds a receive queue: what a kernel holds with 7 MiB of buffer (the size
@@ -20,7 +22,7 @@ type conn struct {
 	at     netip.AddrPort
 	closed chan struct{}
 	once   sync.Once
-	wake   chan struct{} // holds a token when queue or deadline changed
+	wake   wait.Signal // holds a token when queue or deadline changed
 
 	mu       sync.Mutex // guards all below
 	queue    queue
@@ -29,7 +31,7 @@ type conn struct {
 }
 
 func newConn(n *Net, at netip.AddrPort) *conn {
-	return &conn{net: n, at: at, closed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	return &conn{net: n, at: at, closed: make(chan struct{}), wake: wait.NewSignal()}
 }
 
 // push queues a copy of b; false means that the queue is full.
@@ -41,15 +43,8 @@ func (c *conn) push(due time.Time, from netip.AddrPort, b []byte) bool {
 		heap.Push(&c.queue, datagram{due: due, seq: c.seq, from: from, data: append([]byte(nil), b...)})
 	}
 	c.mu.Unlock()
-	c.signal()
+	c.wake.Notify()
 	return !full
-}
-
-func (c *conn) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
 }
 
 // ReadFrom returns the next datagram that is due, cut to len(b).
@@ -95,7 +90,7 @@ func (c *conn) next() (*datagram, time.Duration, error) {
 	}
 	d := heap.Pop(&c.queue).(datagram)
 	if len(c.queue) > 0 {
-		c.signal() // one token may stand for many datagrams: pass it on to another reader
+		c.wake.Notify() // one token may stand for many datagrams: pass it on to another reader
 	}
 	return &d, 0, nil
 }
@@ -150,7 +145,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	c.deadline = t
 	c.mu.Unlock()
-	c.signal()
+	c.wake.Notify()
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -64,7 +65,7 @@ func (o *Outbox) warn(message string, err error, args ...any) {
 func (o *Outbox) monitor() {
 	defer o.monitoring.Done()
 	defer series.Attach(kv.KeeperOf(o.keys), o.metrics)()
-	for counts := new(tallies); ; sleep(o.ctx, countInterval, nil) {
+	for counts := new(tallies); ; wait.Sleep(o.ctx, countInterval) {
 		s, err := o.status(o.ctx, counts)
 		if o.ctx.Err() != nil {
 			return

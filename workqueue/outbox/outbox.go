@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/stored"
@@ -58,8 +59,8 @@ type Outbox struct {
 	log    *slog.Logger
 	health health
 
-	inserted  chan struct{} // a row may commit soon
-	committed chan struct{} // a row has committed
+	inserted  wait.Signal // a row may commit soon
+	committed wait.Signal // a row has committed
 
 	ctx        context.Context // ends with Close, or with the node
 	stop       context.CancelCauseFunc
@@ -77,7 +78,7 @@ type Outbox struct {
 // [Outbox.Run].
 func Open(ctx context.Context, h Host, db *sql.DB, name string, cfg Config) (*Outbox, error) {
 	cfg.Table, cfg.Poll = cmp.Or(cfg.Table, "clatter_outbox"), cmp.Or(cfg.Poll, 250*time.Millisecond)
-	o := &Outbox{name: name, cfg: cfg, inserted: make(chan struct{}, 1), committed: make(chan struct{}, 1)}
+	o := &Outbox{name: name, cfg: cfg, inserted: wait.NewSignal(), committed: wait.NewSignal()}
 	o.health.warned = map[string]time.Time{}
 	if err := o.open(ctx, h, db); err != nil {
 		return nil, o.failed("open", err)
@@ -116,7 +117,7 @@ func (o *Outbox) Close() {
 
 // Wake makes this handle's Run read the table now. Call it after a commit for the lowest latency.
 // It is optional, and does not block.
-func (o *Outbox) Wake() { signal(o.committed) }
+func (o *Outbox) Wake() { o.committed.Notify() }
 
 // Flush waits until the rows that committed before the call are tasks or are parked. Some node must
 // be in [Outbox.Run]. It waits for every queue, including those that are full; see [Outbox.FlushQueue].
@@ -139,12 +140,13 @@ func (o *Outbox) FlushQueue(ctx context.Context, queue string) error {
 
 func (o *Outbox) flush(ctx context.Context, rows span) (err error) {
 	o.Wake()
-	for last, pause := int64(math.MaxInt64), firstPause; ; pause = min(2*pause, o.cfg.Poll) {
+	retry := wait.Backoff{First: firstPause, Max: o.cfg.Poll}
+	for last := int64(math.MaxInt64); ; {
 		text, args := rows.upTo(last)
 		if last, err = o.table.number(ctx, "SELECT id"+text, args...); err != nil || last <= 0 {
 			return err
 		}
-		sleep(ctx, pause, nil)
+		retry.Sleep(ctx)
 	}
 }
 
@@ -179,20 +181,4 @@ func checkDuration(what string, d time.Duration) error {
 func isNil[T any](value T) bool {
 	v := reflect.ValueOf(value)
 	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// sleep waits for d, for the end of ctx, or for wake, which may be nil.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
-	select {
-	case <-ctx.Done():
-	case <-wake:
-	case <-time.After(d):
-	}
 }

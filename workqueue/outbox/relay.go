@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -35,7 +36,7 @@ type relay struct {
 // that they keep their order and delay no other queue.
 type hold struct {
 	until  time.Time
-	pause  time.Duration
+	retry  wait.Backoff
 	limit  int
 	cursor cursor
 }
@@ -55,43 +56,43 @@ func (o *Outbox) Run(ctx context.Context) error {
 }
 
 func (r *relay) run(ctx context.Context) {
-	idle, backoff := r.cfg.Poll, rivalPause
+	idle, retry := wait.Backoff{First: r.cfg.Poll, Max: r.cfg.Poll}, wait.Backoff{First: rivalPause}
 	for {
 		busy, err := r.round(ctx)
 		switch {
 		case ctx.Err() != nil || errors.Is(err, consensus.ErrClosed):
 			return
 		case errors.Is(err, kv.ErrConflict): // the other relay continues until no row waits
-			sleep(ctx, backoff, nil)
-			backoff = min(2*backoff, max(r.cfg.Poll, rivalPause))
+			retry.Max = max(r.cfg.Poll, rivalPause)
+			retry.Sleep(ctx)
 		case err != nil:
 			r.problem("outbox: rows cannot be relayed, and wait in the table", err)
-			sleep(ctx, backoff, nil)
-			backoff = min(2*backoff, longestPause)
+			retry.Max = longestPause
+			retry.Sleep(ctx)
 		case busy:
-			backoff = rivalPause
+			retry.Reset()
 		default:
-			backoff, idle = rivalPause, r.rest(ctx, idle)
+			retry.Reset()
+			r.rest(ctx, &idle)
 		}
 	}
 }
 
-// rest waits for the next round, and returns the pause that follows it. The commit of an insert
-// cannot be observed, so the pauses after one start short and double.
-func (r *relay) rest(ctx context.Context, pause time.Duration) time.Duration {
-	wait := min(pause, time.Until(r.upkeepAt))
+// rest waits for the next round. The commit of an insert cannot be observed, so the pauses after one
+// start short and double.
+func (r *relay) rest(ctx context.Context, idle *wait.Backoff) {
+	pause := min(idle.Next(), time.Until(r.upkeepAt))
 	if _, h := r.nextBlocked(); h != nil {
-		wait = min(wait, time.Until(h.until))
+		pause = min(pause, time.Until(h.until))
 	}
 	select {
 	case <-ctx.Done():
 	case <-r.committed:
-	case <-time.After(wait):
+	case <-time.After(pause):
 	case <-r.inserted:
-		pause = firstPause
-		sleep(ctx, pause, r.committed)
+		*idle = wait.Backoff{First: firstPause, Max: r.cfg.Poll}
+		wait.SleepOr(ctx, idle.Next(), r.committed)
 	}
-	return min(2*pause, r.cfg.Poll)
 }
 
 // round relays a batch of the queues that accept tasks, and one of a blocked queue that is due.
@@ -168,19 +169,20 @@ func (r *relay) retryBlocked(ctx context.Context) error {
 	case len(rows) == 0:
 		delete(r.blocked, queue)
 	default:
-		h.until, h.pause, h.limit = time.Now(), 0, min(2*h.limit, fitting(rows))
+		h.until, h.limit = time.Now(), min(2*h.limit, fitting(rows))
+		h.retry.Reset()
 	}
 	return err
 }
 
 func (r *relay) block(queue string, cause error) {
-	next := &hold{pause: rivalPause, limit: 1}
+	next := &hold{retry: wait.Backoff{First: rivalPause, Max: longestPause}, limit: 1}
 	if h := r.blocked[queue]; h != nil {
-		next.pause, next.cursor = min(max(rivalPause, 2*h.pause), longestPause), h.cursor
+		next.retry, next.cursor = h.retry, h.cursor
 	} else {
 		r.listed = slices.DeleteFunc(r.listed, func(l listed) bool { return l.queue.Value() == queue })
 	}
-	next.until = time.Now().Add(next.pause)
+	next.until = time.Now().Add(next.retry.Next())
 	r.blocked[queue] = next
 	r.problem("outbox: a queue accepts no tasks now, so its rows wait in the table", cause)
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -50,9 +52,9 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 	case <-done:
 		return result, cmp.Or(context.Cause(ctx), err)
 	case <-ctx.Done():
-		sleep(statement, finishGrace, done)
+		wait.SleepOr(statement, finishGrace, done)
 		interrupt()
-		sleep(context.WithoutCancel(ctx), cancelGrace, done)
+		wait.SleepOr(context.WithoutCancel(ctx), cancelGrace, done)
 		return none, context.Cause(ctx)
 	}
 }

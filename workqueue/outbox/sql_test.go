@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 func TestOnlySoManyStatementsThatIgnoreTheirContextAreAbandoned(t *testing.T) {
@@ -32,7 +34,7 @@ func TestAShortStatementIsNotCancelledWithItsCaller(t *testing.T) {
 			var seen error
 			_, err := bounded(caller, table, func(ctx context.Context) (int, error) {
 				cancel()
-				sleep(ctx, took, nil)
+				wait.Sleep(ctx, took)
 				seen = ctx.Err()
 				return 0, nil
 			})

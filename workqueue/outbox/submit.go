@@ -86,7 +86,7 @@ func (o *Outbox) saveIn(tx Tx) stored.Save {
 		case size > MaxPayload:
 			return check.TooLarge("payload", size, MaxPayload)
 		}
-		defer signal(o.inserted)
+		defer o.inserted.Notify()
 		return o.failed("insert into", o.table.insert(ctx, tx, t))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -97,7 +98,7 @@ func (d *driver[T]) save(ctx context.Context, called bool) error {
 		default:
 			d.warnFull(err)
 		}
-		if !sleep(ctx, storePause) {
+		if !wait.Sleep(ctx, storePause) {
 			return err
 		}
 	}

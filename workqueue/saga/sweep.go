@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -19,7 +20,7 @@ const (
 // sweepLoop sweeps until ctx ends. A sweep that fails is repeated at the next interval.
 func (s *store) sweepLoop(ctx context.Context, q *workqueue.Queue[ticket]) {
 	failed, skipped := -1, 0
-	for sleep(ctx, sweepInterval) {
+	for wait.Sleep(ctx, sweepInterval) {
 		stats, err := q.Stats(ctx)
 		if err != nil || stats.Failed == failed && skipped < maxSkippedSweeps {
 			skipped++

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // recheckInterval is how often a waiter reads its run without cause, in case the key was deleted.
@@ -53,7 +54,7 @@ func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
 				return decodeRecord(id, entry.Value, entry.Rev)
 			}
 		case <-watch.ended:
-			sleep(ctx, storePause/10) // the next read reports why, if that lasts
+			wait.Sleep(ctx, storePause/10) // the next read reports why, if that lasts
 		case <-time.After(recheckInterval):
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)

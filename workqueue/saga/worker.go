@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
@@ -105,7 +106,7 @@ func stuckResult(r *record) error {
 // pauseInPlace waits without giving up the worker. The record has the end of any pause that it cuts short.
 func (d *driver[T]) pauseInPlace(ctx context.Context, pause time.Duration) {
 	for left := d.run.limitPause(pause, maxBackoff); left > 0 && !d.stopping(); left -= time.Second {
-		sleep(ctx, min(left, time.Second))
+		wait.Sleep(ctx, min(left, time.Second))
 	}
 }
 
@@ -119,13 +120,3 @@ func (r *record) limitPause(pause, limit time.Duration) time.Duration {
 
 // jitter returns a duration between d/2 and d.
 func jitter(d time.Duration) time.Duration { return d - rand.N(d/2) }
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

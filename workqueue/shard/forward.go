@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 var errRepeated = errors.New("the owner refused the repeat of a request whose first attempt it may have handled")
@@ -35,7 +37,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 	defer cancel(nil)
 	watcher.Go(func() {
 		h.awaitDeparture(ctx, to)
-		if sleep(ctx, ownerWait) { // its last response may still be in transit
+		if wait.Sleep(ctx, ownerWait) { // its last response may still be in transit
 			if cancel(noMember(to.node)); body.pending.Load() {
 				_ = control.SetReadDeadline(expired) // the transport waits for its read of the body
 			}

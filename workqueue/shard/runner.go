@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -124,7 +125,7 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 			t = trouble{State: Failing, Error: err.Error(), GaveUp: failures >= attempts, Failures: r.streak}
 		}
 		r.report(t)
-		sleep(ctx, pause-rand.N(pause/4))
+		wait.Sleep(ctx, pause-rand.N(pause/4))
 	}
 }
 
@@ -157,7 +158,7 @@ func (r *runner) invoke(ctx context.Context, s *Shard) error {
 		r.w.started.notify()
 		err = r.w.fn(ctx, s)
 	}()
-	if sleep(ctx, recoveredRun) {
+	if wait.Sleep(ctx, recoveredRun) {
 		r.report(trouble{})
 		<-ctx.Done()
 	}
@@ -182,8 +183,9 @@ func (r *runner) assign(node string) {
 // yield stops the runner once the next owner waits for the lock. The release then grants it in the
 // same log entry, and a node that is dead or refused interrupts nothing.
 func (r *runner) yield(ctx context.Context, to string) {
-	for pause := linger; to != "" && r.call.Load() != nil; pause = min(2*pause, time.Second) {
-		if !sleep(ctx, pause) {
+	retry := wait.Backoff{First: linger, Max: time.Second}
+	for to != "" && r.call.Load() != nil {
+		if !retry.Sleep(ctx) {
 			return
 		}
 		leave := r.w.releasing.enter(ctx)

@@ -60,5 +60,3 @@ func await[T any](ctx context.Context, c <-chan T) bool {
 		return false
 	}
 }
-
-func sleep(ctx context.Context, d time.Duration) bool { return await(ctx, time.After(d)) }

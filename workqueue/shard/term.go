@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
 
@@ -58,7 +59,8 @@ func parseLabel(label string) (count int, offset lock.Token, ours bool) {
 
 // prepare loads the term's tokenShift, and then applies rule 2. It returns an error that retrying cannot end.
 func (t *term) prepare(g *Group) (err error) {
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	retry := wait.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Second}
+	for {
 		switch t.shift, err = t.loadShift(g); {
 		case err == nil:
 			t.clear(g)
@@ -69,7 +71,7 @@ func (t *term) prepare(g *Group) (err error) {
 		default:
 			g.warn("cannot determine the tokens of a shard group", err)
 		}
-		if !sleep(t.ctx, pause) {
+		if !retry.Sleep(t.ctx) {
 			return nil
 		}
 	}
@@ -77,7 +79,8 @@ func (t *term) prepare(g *Group) (err error) {
 
 // clear applies rule 2 until it admits all shards.
 func (t *term) clear(g *Group) {
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	retry := wait.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Second}
+	for {
 		holders, err := g.holders(t.ctx)
 		if err == nil {
 			limit := MaxShards
@@ -94,7 +97,7 @@ func (t *term) clear(g *Group) {
 		} else if t.ctx.Err() == nil {
 			g.warn("cannot list the owners of a shard group", err)
 		}
-		if !sleep(t.ctx, pause) {
+		if !retry.Sleep(t.ctx) {
 			return
 		}
 	}

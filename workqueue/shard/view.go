@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // view returns the local copy of the group's records. The first call starts the watch.
@@ -31,7 +32,7 @@ func (g *Group) watch() {
 			return
 		}
 		g.warn("cannot watch a shard group", err)
-		sleep(g.life, 2*time.Second)
+		wait.Sleep(g.life, 2*time.Second)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -127,7 +128,7 @@ func (w *worker) failed(ctx context.Context, msg string, err error) {
 	default:
 		w.warn(msg, err)
 	}
-	sleep(ctx, retryPause)
+	wait.Sleep(ctx, retryPause)
 }
 
 // join makes sure that the group exists, and opens the session for this node's locks and record.
@@ -198,7 +199,7 @@ func (w *worker) followPlan(sess *session.Session) {
 // retire ends a term after its runners have had time to finish their requests.
 func (w *worker) retire(t *term) {
 	w.tasks.Go(func() {
-		sleep(w.active, requestWait)
+		wait.Sleep(w.active, requestWait)
 		t.end(ErrMoved)
 	})
 }

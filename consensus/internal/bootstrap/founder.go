@@ -13,11 +13,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -293,7 +293,7 @@ func (f *Bootstrapper) Run(ctx context.Context) {
 		// other would do so again: where nodes are far apart, for ever.
 		round := time.Since(began)
 		poll := max(50*time.Millisecond, time.Duration(len(peers))*5*time.Millisecond) // each one reads all peers
-		mailbox.Await(ctx, poll+rand.N(50*time.Millisecond+4*round), changed, f.decided)
+		wait.Await(ctx, poll+rand.N(50*time.Millisecond+4*round), changed, f.decided)
 		if ctx.Err() != nil || f.Genesis() != nil {
 			return
 		}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -38,8 +38,8 @@ type Client struct {
 	notices  dispatcher
 	sieve    atomic.Pointer[sieve] // nil but in tests
 	served   atomic.Bool           // there was a link
-	relinked mailbox.Signal        // link has changed
-	refused  mailbox.Signal        // the leader has not taken a call
+	relinked wait.Signal           // link has changed
+	refused  wait.Signal           // the leader has not taken a call
 
 	feeds    feeds
 	watching atomic.Int64  // watches under way
@@ -130,7 +130,7 @@ func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn
 // New returns a client and its driver. ctx ends when the node closes. The caller must call
 // Driver.Close.
 func New(ctx context.Context, cfg *config.Config, hint *protocol.LeaderHint, host Host) (*Client, Driver) {
-	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: mailbox.NewSignal(), refused: mailbox.NewSignal()}
+	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: wait.NewSignal(), refused: wait.NewSignal()}
 	c.epoch, c.abandoned = time.Now(), map[uint64]*call{}
 	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
@@ -198,7 +198,7 @@ func (c *Client) Query(ctx context.Context, q *command.Query) (command.Result, e
 
 // awaitCleanup pauses before a query that was answered Busy is repeated.
 func awaitCleanup(ctx context.Context) error {
-	if mailbox.Sleep(ctx, 10*time.Millisecond) != nil {
+	if !wait.Sleep(ctx, 10*time.Millisecond) {
 		return outcome.NoQuorum(ctx, "query", errors.New("the cluster is still removing expired keys or locks that the answer depends on"))
 	}
 	return nil

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -60,7 +60,7 @@ func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 			return err
 		}
 		c.cfg.Logger.Debug("consensus: the state is not copied yet", "err", err)
-		_ = mailbox.Sleep(ctx, protocol.RetryWait)
+		wait.Sleep(ctx, protocol.RetryWait)
 	}
 	if errors.Is(context.Cause(ctx), outcome.ErrClosed) {
 		return outcome.ErrClosed

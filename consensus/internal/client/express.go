@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -44,9 +44,9 @@ func (l *RemoteLink) closeExpress() {
 // runExpress opens the express lane whenever it is wanted, and returns when ctx ends or an open
 // lane breaks. The link must end then, so that its calls are sent again.
 func (l *RemoteLink) runExpress(ctx context.Context) {
-	for mailbox.Await(ctx, mailbox.Forever, l.expressWanted, nil) {
+	for wait.Await(ctx, wait.Forever, l.expressWanted, nil) {
 		room := l.ticket != 0 || len(l.client.cfg.Roster.Peers()) <= maxExpressPeers
-		if room && l.serveExpress(ctx) || mailbox.Sleep(ctx, expressRetry) != nil {
+		if room && l.serveExpress(ctx) || !wait.Sleep(ctx, expressRetry) {
 			return
 		}
 	}
@@ -65,7 +65,7 @@ func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
 	lane := &RemoteLink{client: l.client, Name: l.Name, Relayed: l.Relayed, stream: st}
-	lane.out.Ready = mailbox.NewSignal()
+	lane.out.Ready = wait.NewSignal()
 	if !lane.greet(nil) || lane.term.Load() != l.term.Load() {
 		return false
 	}

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -36,7 +36,7 @@ func (fs *feeds) watch(c *Client, to string, w protocol.WatchRequest) (protocol.
 			return s, nil
 		}
 	}
-	f := &feed{to: to, bell: mailbox.NewSignal(), watches: map[uint64]*far{}}
+	f := &feed{to: to, bell: wait.NewSignal(), watches: map[uint64]*far{}}
 	var ctx context.Context
 	ctx, f.cancel = context.WithCancel(c.ctx)
 	s := f.follow(w)
@@ -68,7 +68,7 @@ func (fs *feeds) forget(f *feed) {
 type feed struct {
 	to     string
 	cancel context.CancelFunc
-	bell   mailbox.Signal
+	bell   wait.Signal
 
 	mu      sync.Mutex // guards what follows
 	out     []byte     // frames to be written

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 func (c *Client) whoLeads(ctx context.Context, name string) ([]byte, error) {
@@ -31,7 +31,7 @@ func (c *Client) awaitSuccessor(ctx context.Context, l *RemoteLink) {
 	c.eachVoter(l.Name, func(name string) {
 		b, err := c.cfg.Transport.Call(ctx, name, protocol.MethodNextLeader, req)
 		c.learn(b, err)
-		for err != nil && mailbox.Sleep(ctx, lookEvery/2) == nil {
+		for err != nil && wait.Sleep(ctx, lookEvery/2) {
 			c.learn(c.whoLeads(ctx, name))
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -52,7 +53,7 @@ func (c *Client) run(ctx context.Context) {
 	// A short first wait, because most changes of leader are over in one election; and a bounded
 	// longest one, because a node that waits a second after its leader came back is a second
 	// without locks.
-	wait, attempt := protocol.RetryWait, 0
+	pause, attempt := protocol.RetryWait, 0
 	for ctx.Err() == nil {
 		voterChanged := c.host.Changed()
 		_, _, hintChanged := c.compass.Read()
@@ -60,7 +61,7 @@ func (c *Client) run(ctx context.Context) {
 		to, began := c.pick(attempt), time.Now()
 		if to.name != "" && c.follow(ctx, to) {
 			// -1, because it is counted up below.
-			wait, attempt = protocol.RetryWait, -1
+			pause, attempt = protocol.RetryWait, -1
 			// It lived, so whatever ended it deserves a new look without a wait. One that ended at
 			// once must not be tried in a circle.
 			if time.Since(began) > protocol.RetryWait {
@@ -70,13 +71,13 @@ func (c *Client) run(ctx context.Context) {
 		}
 		c.absence.note(c)
 		if c.unreached != was {
-			wait, attempt = protocol.RetryWait, -1
+			pause, attempt = protocol.RetryWait, -1
 		}
 		attempt++
-		if mailbox.Await(ctx, wait+config.Backoff(c.cfg.Roster), hintChanged, voterChanged) {
-			wait, attempt = protocol.RetryWait, 0
+		if wait.Await(ctx, pause+config.Backoff(c.cfg.Roster), hintChanged, voterChanged) {
+			pause, attempt = protocol.RetryWait, 0
 		} else {
-			wait = min(2*wait, retryMax)
+			pause = min(2*pause, retryMax)
 		}
 	}
 }
@@ -126,8 +127,8 @@ func (c *Client) follow(ctx context.Context, to target) bool {
 	if to.name == c.cfg.Name {
 		return c.followSelf(ctx)
 	}
-	l := &RemoteLink{client: c, Name: to.name, Relayed: to.relay, refused: mailbox.NewSignal(), expressWanted: mailbox.NewSignal()}
-	l.out.Ready = mailbox.NewSignal()
+	l := &RemoteLink{client: c, Name: to.name, Relayed: to.relay, refused: wait.NewSignal(), expressWanted: wait.NewSignal()}
+	l.out.Ready = wait.NewSignal()
 	up := c.followRemote(ctx, l)
 	if since := l.paused.Load(); since != nil {
 		c.absence.begin(*since)
@@ -230,7 +231,7 @@ func (c *Client) lookOut(ctx context.Context, l *RemoteLink) {
 		case <-voterChanged:
 		case <-l.refused:
 			// What was refused for want of room a moment ago would be refused again at once.
-			if mailbox.Sleep(ctx, protocol.RetryWait) != nil {
+			if !wait.Sleep(ctx, protocol.RetryWait) {
 				return
 			}
 			c.again(l)
@@ -243,7 +244,7 @@ func (c *Client) lookOut(ctx context.Context, l *RemoteLink) {
 				wg.Go(func() {
 					defer asking.Store(false)
 					// Without CPU the answer may only be late, and questions would delay it further.
-					if wait := config.Backoff(c.cfg.Roster); wait > 0 && (mailbox.Sleep(ctx, wait) != nil || l.heard.Load() != before) {
+					if pause := config.Backoff(c.cfg.Roster); pause > 0 && (!wait.Sleep(ctx, pause) || l.heard.Load() != before) {
 						return
 					}
 					c.doubt(ctx, l)
@@ -267,11 +268,11 @@ type RemoteLink struct {
 	Relayed bool
 	stream  *transport.Stream
 	out     mailbox.Mailbox[*call]
-	refused mailbox.Signal // some calls are to be handed over again
+	refused wait.Signal // some calls are to be handed over again
 
 	ticket        uint64                     // names this stream to the leader; 0 if the leader is older and gave none
 	express       atomic.Pointer[RemoteLink] // nil unless the express lane is open
-	expressWanted mailbox.Signal
+	expressWanted wait.Signal
 
 	term  atomic.Uint64 // of the leader; before its welcome, that of the hint which is followed
 	heard atomic.Uint64 // frames that came

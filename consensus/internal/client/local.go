@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // local is the link of a Client to the replica of its own node while that leads: no frame, no
@@ -17,7 +17,7 @@ import (
 type local struct {
 	client  *Client
 	leader  protocol.Leader
-	refused mailbox.Signal
+	refused wait.Signal
 	single  [1]protocol.Proposal // the usual batch; Client.mu guards it
 
 	mu      sync.Mutex // guards what follows
@@ -35,7 +35,7 @@ func (c *Client) followSelf(ctx context.Context) bool {
 	}
 	// Others ask this node who leads.
 	c.compass.Learn(o.Term(), c.cfg.Name)
-	l := &local{client: c, leader: o, refused: mailbox.NewSignal()}
+	l := &local{client: c, leader: o, refused: wait.NewSignal()}
 	defer o.Drop(l)
 	c.absence.end(c)
 	c.up(l)
@@ -52,7 +52,7 @@ func (c *Client) followSelf(ctx context.Context) bool {
 		case <-ticker.C:
 			c.review(l)
 		case <-l.refused:
-			if mailbox.Sleep(ctx, protocol.RetryWait) == nil {
+			if wait.Sleep(ctx, protocol.RetryWait) {
 				c.again(l)
 			}
 		}

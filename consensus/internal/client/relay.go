@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -23,11 +23,11 @@ const (
 // awaitOverdue waits for about the time after which voters call a leader lost, and reports false if
 // ctx ends first. It reads the scheduling delay last, because a load may begin during the wait.
 func (c *Client) awaitOverdue(ctx context.Context) bool {
-	if mailbox.Sleep(ctx, 2*c.cfg.Pace.ElectionTimeout()) != nil {
+	if !wait.Sleep(ctx, 2*c.cfg.Pace.ElectionTimeout()) {
 		return false
 	}
 	delay := lag.MeterOf(c.cfg.Transport).Current()
-	return mailbox.Sleep(ctx, lag.Allowance(delay, answerWaits)) == nil
+	return wait.Sleep(ctx, lag.Allowance(delay, answerWaits))
 }
 
 // answers reports whether a node answers a call. If the answer is overdue, the call goes on until
@@ -66,7 +66,7 @@ func (c *Client) doubt(ctx context.Context, l *RemoteLink) {
 	defer answered()
 	wg.Go(func() {
 		// A leader that is only busy mostly answers within this time, and the voters are spared the call.
-		if mailbox.Sleep(silent, c.cfg.Pace.Tick) == nil {
+		if wait.Sleep(silent, c.cfg.Pace.Tick) {
 			c.awaitSuccessor(silent, l)
 		}
 	})
@@ -98,7 +98,7 @@ func (c *Client) outwait(ctx context.Context, l *RemoteLink) {
 			if c.reaches(ctx, target{name: name, relay: name != leader}) {
 				cancel()
 			}
-			_ = mailbox.Sleep(ctx, retryMax) // the loop tests ctx
+			wait.Sleep(ctx, retryMax) // the loop tests ctx
 		}
 	})
 	<-ctx.Done()
@@ -137,7 +137,7 @@ func (l *RemoteLink) resume() {
 
 // lookBack asks the leader of a relayed link until it answers this node itself.
 func (c *Client) lookBack(ctx context.Context, l *RemoteLink) {
-	for mailbox.Sleep(ctx, probeEvery) == nil {
+	for wait.Sleep(ctx, probeEvery) {
 		_, leader, _ := c.compass.Read()
 		if leader != "" && leader != l.Name && c.answers(ctx, leader, nil) {
 			l.end(wayBack)

@@ -7,6 +7,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const maxNotices = 65536
@@ -58,7 +59,7 @@ type dispatcher struct {
 func (d *dispatcher) start() {
 	d.routes = map[command.SessionID][]*route{}
 	d.done = make(chan struct{})
-	d.queue.Ready = mailbox.NewSignal()
+	d.queue.Ready = wait.NewSignal()
 	d.queue.Max = maxNotices
 	d.wg.Go(d.run)
 }

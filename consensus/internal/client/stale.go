@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // judge turns what a replica has said into the outcome of the read.
@@ -81,7 +81,7 @@ func (c *Client) askAround(ctx context.Context, req []byte) (protocol.StaleRead,
 		if p.heard {
 			return p.best, nil
 		}
-		_ = mailbox.Sleep(ctx, protocol.RetryWait)
+		wait.Sleep(ctx, protocol.RetryWait)
 	}
 	return protocol.StaleRead{}, ctx.Err()
 }

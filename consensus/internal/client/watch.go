@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Watch yields the events of a topic and name (see [command.Topic]) in the order
@@ -36,7 +36,7 @@ func (c *Client) Watch(ctx context.Context, topic command.Topic, name string, fr
 			return
 		}
 		w := protocol.WatchRequest{Subject: protocol.Subject{Topic: topic, Name: name}, From: from, Now: from == 0}
-		wait := protocol.RetryWait
+		pause := protocol.RetryWait
 		for attempt := 0; ; attempt++ {
 			// What was seen so far is the watcher's own: it can go on at any voter from there (P7).
 			before := w.From
@@ -51,10 +51,10 @@ func (c *Client) Watch(ctx context.Context, topic command.Topic, name string, fr
 			// It got on, so the next voter is tried at once; one that brings nothing must
 			// not be asked in a circle.
 			if w.From != before {
-				wait = protocol.RetryWait
+				pause = protocol.RetryWait
 			}
-			_ = mailbox.Sleep(ctx, wait)
-			wait = min(2*wait, retryMax)
+			wait.Sleep(ctx, pause)
+			pause = min(2*pause, retryMax)
 		}
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // blockedFor is how long a failed storage operation counts as waiting. Whatever waits reports again
@@ -98,7 +98,7 @@ func (e *Engine) outlast(ctx context.Context, what string, op func() error) erro
 			return err
 		}
 		e.storageWaits(what, err)
-		if mailbox.Await(ctx, time.Second, nil, nil); ctx.Err() != nil {
+		if wait.Await(ctx, time.Second, nil, nil); ctx.Err() != nil {
 			return nil
 		}
 	}

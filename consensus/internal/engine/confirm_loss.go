@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -37,7 +37,7 @@ func (s localState) ConfirmLoss(ctx context.Context) error {
 	if denied := e.deniedAdmin(); denied != nil {
 		return denied
 	}
-	mailbox.Await(ctx, 5*protocol.RequestTimeout, e.founder.Done(), nil) // a node that has just started
+	wait.Await(ctx, 5*protocol.RequestTimeout, e.founder.Done(), nil) // a node that has just started
 	refusal, err := e.sendConfirmation(ctx)
 	if len(refusal) > 0 {
 		return &outcome.SeatError{Order: "reset", Node: "the voters", Reason: display.Text(string(refusal))}

@@ -14,13 +14,13 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Engine is a node's part in the consensus: the founding, a replica where the node
@@ -182,7 +182,7 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 	for ctx.Err() == nil {
 		changed := e.changed()
 		e.announce()
-		mailbox.Await(ctx, mailbox.Forever, changed, nil)
+		wait.Await(ctx, wait.Forever, changed, nil)
 	}
 }
 
@@ -348,8 +348,8 @@ func (e *Engine) current(ctx context.Context) error {
 		if !errors.Is(err, protocol.ErrStopped) && !errors.Is(err, outcome.ErrOverloaded) {
 			return e.unready(ctx, err)
 		}
-		if err := mailbox.Sleep(ctx, e.cfg.Pace.Tick); err != nil {
-			return e.unready(ctx, err)
+		if !wait.Sleep(ctx, e.cfg.Pace.Tick) {
+			return e.unready(ctx, ctx.Err())
 		}
 	}
 	if err := e.Err(); err != nil {
@@ -381,7 +381,7 @@ func (e *Engine) Resign(ctx context.Context) error {
 			return nil
 		}
 		v.Resign()
-		mailbox.Await(ctx, e.cfg.Pace.ElectionTimeout(), changed, nil) // then raft gives a transfer up
+		wait.Await(ctx, e.cfg.Pace.ElectionTimeout(), changed, nil) // then raft gives a transfer up
 		if ctx.Err() != nil {
 			return fmt.Errorf("resign: %w", context.Cause(ctx))
 		}

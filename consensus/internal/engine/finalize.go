@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -37,7 +37,7 @@ func (e *Engine) settleVersion(ctx context.Context) error {
 	limit := time.Now().Add(lag.Of(e).Stretch(config.VersionGrace(e.cfg.Pace)))
 	for e.versions.Fresh.Load() && e.versions.Cluster() < e.versions.Level && time.Now().Before(limit) {
 		_, err := e.askLeaderAboutVersion(ctx, voter.MethodSettled, e.server.AnswerSettled)
-		if err == nil || voter.RemoteCode(err) == transport.NotFound || mailbox.Sleep(ctx, e.cfg.Pace.Tick) != nil {
+		if err == nil || voter.RemoteCode(err) == transport.NotFound || !wait.Sleep(ctx, e.cfg.Pace.Tick) {
 			break
 		}
 	}
@@ -83,7 +83,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 			return fmt.Errorf("finalize: %w", refusal)
 		}
 		if e.versions.Cluster() < to {
-			mailbox.Await(ctx, voter.ReviewTicks*e.cfg.Pace.Tick, e.changed(), nil)
+			wait.Await(ctx, voter.ReviewTicks*e.cfg.Pace.Tick, e.changed(), nil)
 		}
 	}
 	switch {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/client"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -50,9 +50,9 @@ func (r *quorumReport) describes(s *Status) bool {
 func (e *Engine) checkHealth(ctx context.Context) {
 	for {
 		_, _, hintChanged := e.hint.Read()
-		if mailbox.Await(ctx, healthEvery, hintChanged, nil) {
+		if wait.Await(ctx, healthEvery, hintChanged, nil) {
 			// A new leader needs a moment to hear from its followers.
-			_ = mailbox.Sleep(ctx, e.cfg.Pace.ElectionTimeout())
+			wait.Sleep(ctx, e.cfg.Pace.ElectionTimeout())
 		}
 		if ctx.Err() != nil {
 			return

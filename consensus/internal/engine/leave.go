@@ -10,12 +10,12 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -78,11 +78,11 @@ func (e *Engine) announceLeave(ctx context.Context) {
 		if flags&voter.LeaveDrained != 0 {
 			return
 		}
-		wait := time.Second
+		pause := time.Second
 		if _, err := e.askToDepart(ctx, flags); err != nil && voter.RemoteCode(err) != transport.NotFound {
-			wait = 2 * e.cfg.Pace.Tick
+			pause = 2 * e.cfg.Pace.Tick
 		}
-		mailbox.Await(ctx, wait, hintChanged, nil)
+		wait.Await(ctx, pause, hintChanged, nil)
 	}
 }
 
@@ -175,7 +175,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		case time.Since(heard) > lag.Of(e).Stretch(leaderlessWait):
 			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", outcome.ErrNoQuorum, err)
 		}
-		mailbox.Await(ctx, e.cfg.Pace.Tick, hintChanged, nil)
+		wait.Await(ctx, e.cfg.Pace.Tick, hintChanged, nil)
 	}
 }
 

@@ -7,13 +7,13 @@ import (
 	"iter"
 
 	"github.com/clatter-go/clatter/consensus/internal/client"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 var errNoReplica = errors.New("this node is neither a voter nor a standby")
@@ -64,7 +64,7 @@ func (s localState) Copy(ctx context.Context, to func(uint64, command.Rev, int64
 }
 
 func (s localState) Fetch(ctx context.Context, node string, to func(uint64, command.Rev, int64) (io.Writer, error)) error {
-	mailbox.Await(ctx, 5*protocol.RequestTimeout, s.e.founder.Done(), nil) // a node that has just started
+	wait.Await(ctx, 5*protocol.RequestTimeout, s.e.founder.Done(), nil) // a node that has just started
 	return client.CopyStale(ctx, s.e.client, node, func() error { return s.Copy(ctx, to) }, to)
 }
 

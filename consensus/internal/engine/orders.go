@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -74,7 +74,7 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 		default:
 			sent, why = true, string(b[1:])
 		}
-		mailbox.Await(ctx, rest, changed, nil)
+		wait.Await(ctx, rest, changed, nil)
 		rest = min(2*rest, voter.ReviewTicks*e.cfg.Pace.Tick)
 	}
 	switch {

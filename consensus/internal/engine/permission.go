@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -29,7 +29,7 @@ const (
 type vettedRoster struct {
 	config.Roster
 	cfg  *config.Config
-	bell mailbox.Signal
+	bell wait.Signal
 
 	mu      sync.Mutex // guards what follows
 	leads   bool
@@ -56,7 +56,7 @@ func applyPermissions(cfg *config.Config) func(context.Context) {
 		cfg.NonVoter = true
 		cfg.Logger.Info("consensus: Authorize does not let this node vote, so it runs as with NonVoter", "node", cfg.Name)
 	}
-	r := &vettedRoster{Roster: cfg.Roster, cfg: cfg, bell: mailbox.NewSignal(), known: map[string]*vetting{}, changed: make(chan struct{})}
+	r := &vettedRoster{Roster: cfg.Roster, cfg: cfg, bell: wait.NewSignal(), known: map[string]*vetting{}, changed: make(chan struct{})}
 	cfg.Roster = r
 	return r.run
 }
@@ -137,7 +137,7 @@ func (r *vettedRoster) run(ctx context.Context) {
 			r.broadcast()
 		}
 		r.mu.Unlock()
-		mailbox.Await(ctx, vetRetry, gossip, r.bell)
+		wait.Await(ctx, vetRetry, gossip, r.bell)
 		select {
 		case <-gossip:
 			gossip, news = r.Roster.Changed(), true

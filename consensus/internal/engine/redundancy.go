@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -57,9 +57,10 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 	var short voters.Shortfall
 	var certain, uncertain time.Duration
 	var warned bool
-	for wait := e.cfg.Pace.Tick; ; wait = min(2*wait, e.cfg.Pace.ElectionTimeout()) {
+	retry := wait.Backoff{First: e.cfg.Pace.Tick, Max: e.cfg.Pace.ElectionTimeout()}
+	for {
 		if err := e.current(ctx); err != nil {
-			if e.Err() != nil || errors.Is(err, outcome.ErrClosed) || mailbox.Sleep(ctx, wait) != nil {
+			if e.Err() != nil || errors.Is(err, outcome.ErrClosed) || !retry.Sleep(ctx) {
 				return
 			}
 			continue
@@ -72,7 +73,7 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 			return
 		}
 		e.redundancy.why.Store(new(short.Why))
-		if mailbox.Sleep(ctx, wait) != nil {
+		if !retry.Sleep(ctx) {
 			return
 		}
 		if short.Certain {

@@ -10,12 +10,12 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // A cluster without disks that has lost its majority for certain keeps its identity, and gets a new
@@ -57,7 +57,7 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 				e.cfg.Logger.Warn("consensus: there is no leader, and the cluster cannot continue by itself", "node", e.cfg.Name, "why", display.Error(err))
 			}
 		}
-		mailbox.Await(ctx, censusInterval, changed, nil)
+		wait.Await(ctx, censusInterval, changed, nil)
 	}
 }
 

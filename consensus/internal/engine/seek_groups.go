@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -49,7 +49,7 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 	s := &groupSeeker{e: e, places: make(chan struct{}, maxMeetings), answered: map[netip.AddrPort]time.Time{}}
 	defer s.meetings.Wait()
 	joined := time.Now()
-	for wait := callEvery; mailbox.Sleep(ctx, wait+config.Backoff(e.cfg.Roster)) == nil; {
+	for pause := callEvery; wait.Sleep(ctx, pause+config.Backoff(e.cfg.Roster)); {
 		if g := e.group(); g.Epoch == 0 && !e.storeDecidesLineage() {
 			e.lineage.merge(g, forming.Lineage{Origin: g.Cluster, Generation: 1, Age: time.Since(joined)})
 		}
@@ -59,16 +59,16 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 			s.learnLineage(ctx, own)
 			s.meetRivals(ctx, own, seeds)
 		}
-		wait = callEvery
+		pause = callEvery
 		switch {
 		case own.Durable || len(seeds) == 0:
-			wait = meetEvery
+			pause = meetEvery
 		case own.HasState && !slices.Contains(seeds, e.cfg.Transport.Self().Addr):
 			s.callSeeds(ctx, own, seeds)
 		case !own.HasState && !e.storeDecidesLineage():
 			s.warnSeeds(ctx, own, seeds)
 		default:
-			wait = meetEvery
+			pause = meetEvery
 		}
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // askSuspension is the time between two questions to a leader that refuses this node's calls.
@@ -64,7 +64,7 @@ func (e *Engine) followSuspension(ctx context.Context) {
 			}
 		}
 		e.suspendedBy.Store(e.askForSuspension(ctx))
-		_ = mailbox.Sleep(ctx, askSuspension)
+		wait.Sleep(ctx, askSuspension)
 	}
 }
 

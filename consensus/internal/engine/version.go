@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // learnVersion records a committed cluster version. It may be called under the machine's lock.
@@ -41,7 +41,7 @@ func (e *Engine) trackVersion(ctx context.Context) {
 		if enforced == e.versions.Level && e.versions.Cluster() > 0 {
 			return
 		}
-		mailbox.Await(ctx, mailbox.Forever, own, others)
+		wait.Await(ctx, wait.Forever, own, others)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // recallWait is the least time that a Try gives another node to release a retained lock.
@@ -34,10 +35,9 @@ func contend(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	}
 	// In the queues of several locks the request would block the free ones, so it tries again instead.
 	deadline := time.Now().Add(patience)
-	for pause := recallWait / 64; h == nil && err == nil && res.Code == command.Locked && time.Now().Before(deadline); pause *= 2 {
-		select {
-		case <-time.After(min(pause, time.Until(deadline))):
-		case <-ctx.Done():
+	retry := wait.Backoff{First: recallWait / 64, Max: patience}
+	for h == nil && err == nil && res.Code == command.Locked && time.Now().Before(deadline) {
+		if !wait.Sleep(ctx, min(retry.Next(), time.Until(deadline))) {
 			return nil, res, nil
 		}
 		h, res, err = acquire(ctx, caller, s, own, r)

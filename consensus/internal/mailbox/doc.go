@@ -1,2 +1,2 @@
-// Package mailbox hands batches of work to one goroutine, and has the waits that end with a context.
+// Package mailbox hands batches of work to one goroutine.
 package mailbox

@@ -2,27 +2,15 @@ package mailbox
 
 import (
 	"sync"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
-
-// Signal wakes one goroutine. Notifications that arrive before it receives count as one.
-type Signal chan struct{}
-
-// NewSignal returns a Signal that has not been notified.
-func NewSignal() Signal { return make(Signal, 1) }
-
-// Notify wakes the receiver. It never blocks.
-func (b Signal) Notify() {
-	select {
-	case b <- struct{}{}:
-	default:
-	}
-}
 
 // Mailbox is a queue with many producers and one consumer, which takes everything at once. What
 // arrives while the consumer is busy forms the next batch, without a timer.
 type Mailbox[T any] struct {
 	// Ready is notified by every Put.
-	Ready Signal
+	Ready wait.Signal
 	// Max limits the queued items; 0 means no limit.
 	Max int
 

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 func TestABurstDoesNotCostItsMemoryForEver(t *testing.T) {
-	m := Mailbox[int]{Ready: NewSignal()}
+	m := Mailbox[int]{Ready: wait.NewSignal()}
 	require.True(t, m.Put(make([]int, 1<<16)...))
 	require.Len(t, m.Take(), 1<<16)
 	for range 4 {

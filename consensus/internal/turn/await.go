@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -54,7 +55,7 @@ func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, write
 		if place.Ahead != ahead {
 			ahead, moved = place.Ahead, time.Now()
 		}
-		if time.Since(moved) > giveUpAfter || !Sleep(ctx, min((minPause+time.Since(moved)/8)*time.Duration(ahead), maxPause)) {
+		if time.Since(moved) > giveUpAfter || !wait.Sleep(ctx, min((minPause+time.Since(moved)/8)*time.Duration(ahead), maxPause)) {
 			return false
 		}
 		send = min(time.Since(moved), time.Since(sent)) > resendAfter
@@ -69,16 +70,4 @@ func (qs *Queues) complete(q *queue, claim *command.Turn, writes bool) (send boo
 	defer qs.mu.Unlock()
 	claim.Again = claim.Again || q.callers > 1 || writes && q.reused && q.rivals
 	return !claim.Again || !q.claim.Again || claim.Length != q.claim.Length || !slices.Equal(claim.Keys, q.claim.Keys)
-}
-
-// Sleep waits for d, and returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

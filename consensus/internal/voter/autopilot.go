@@ -12,9 +12,9 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/core/replica"
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -237,7 +237,7 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 		v.publish()
 	})
 	// The next view must show the change, or a leaving voter that it needs could be told to stop.
-	mailbox.Await(v.ctx, mailbox.Forever, proposed, a.office.over)
+	wait.Await(v.ctx, wait.Forever, proposed, a.office.over)
 }
 
 // probe dials the newcomers at the addresses that they advertise, until they answer

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -43,7 +43,7 @@ var errRefusedSnapshot = errors.New("consensus: the peer does not take the snaps
 type carrier struct {
 	voter *Voter
 	to    *peer
-	bell  mailbox.Signal
+	bell  wait.Signal
 
 	mu    sync.Mutex // guards what follows
 	order *raftpb.Message
@@ -133,8 +133,8 @@ func (c *carrier) carry(ctx context.Context, m *raftpb.Message) error {
 		if t.safe > at { // it gets on, if slowly
 			try, at = 0, t.safe
 		}
-		if err := mailbox.Sleep(ctx, carryPause<<min(try, 4)); err != nil {
-			return err
+		if !wait.Sleep(ctx, carryPause<<min(try, 4)) {
+			return ctx.Err()
 		}
 		if t.needless() {
 			return nil
@@ -177,8 +177,8 @@ func (c *carrier) newest(ctx context.Context) (*raftpb.SnapshotMetadata, *wal.Sn
 			return nil, nil, fmt.Errorf("consensus: the snapshot at %d lacks its state or the seat of %x, and a newer one is not done", meta.GetIndex(), c.to.id)
 		}
 		v.snap.askUnlessRunning(v)
-		if err := mailbox.Sleep(ctx, carryPause<<min(try, 4)); err != nil {
-			return nil, nil, err
+		if !wait.Sleep(ctx, carryPause<<min(try, 4)) {
+			return nil, nil, ctx.Err()
 		}
 	}
 }
@@ -228,7 +228,7 @@ func (t *transfer) try(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer st.Cancel() // ends the reading
-	got, done := mailbox.NewSignal(), make(chan error, 1)
+	got, done := wait.NewSignal(), make(chan error, 1)
 	wg.Go(func() { done <- t.hear(st, got) })
 	if err := t.send(ctx, st, got, done); err != nil {
 		return err
@@ -280,7 +280,7 @@ func (t *transfer) greet(st *transport.Stream) (over bool, err error) {
 }
 
 // hear takes the receiver's words until its last one.
-func (t *transfer) hear(st *transport.Stream, got mailbox.Signal) error {
+func (t *transfer) hear(st *transport.Stream, got wait.Signal) error {
 	defer got.Notify()
 	for {
 		_ = st.SetReadDeadline(time.Now().Add(protocol.BulkTimeout))
@@ -309,7 +309,7 @@ func (t *transfer) hear(st *transport.Stream, got mailbox.Signal) error {
 
 // send brings the body from where the receiver has it. Two things hold it back: the disk of the
 // receiver, by the window, and everybody else's traffic on the way, by the pacer.
-func (t *transfer) send(ctx context.Context, st *transport.Stream, got mailbox.Signal, done chan error) error {
+func (t *transfer) send(ctx context.Context, st *transport.Stream, got wait.Signal, done chan error) error {
 	at := t.arrived()
 	if err := t.body.SeekTo(at); err != nil {
 		return err
@@ -348,7 +348,7 @@ func (t *transfer) arrived() int64 {
 }
 
 // window waits until little enough is on its way.
-func (t *transfer) window(ctx context.Context, at int64, got mailbox.Signal, done chan error) error {
+func (t *transfer) window(ctx context.Context, at int64, got wait.Signal, done chan error) error {
 	for at-t.arrived() > carryWindow {
 		select {
 		case <-got:

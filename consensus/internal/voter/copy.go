@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -37,8 +37,8 @@ func (v *Voter) encode(ctx context.Context, view *codec.View, open func(size int
 			return err
 		}
 		if time.Since(rested) >= encodeRun {
-			if err := mailbox.Sleep(ctx, encodeRest); err != nil {
-				return err
+			if !wait.Sleep(ctx, encodeRest) {
+				return ctx.Err()
 			}
 			rested = time.Now()
 		}

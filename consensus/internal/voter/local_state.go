@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Position describes the replica without waiting for the state machine.
@@ -66,5 +66,5 @@ func (v *Voter) Seal() {
 		v.silence()
 		close(done)
 	})
-	mailbox.Await(v.ctx, mailbox.Forever, done, v.broken)
+	wait.Await(v.ctx, wait.Forever, done, v.broken)
 }

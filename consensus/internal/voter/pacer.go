@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -36,7 +36,8 @@ func (p *pacer) wait(ctx context.Context, st *transport.Stream, bytes int) error
 	now := time.Now()
 	latest, least := st.RTT()
 	p.judge(now, latest, least)
-	return mailbox.Sleep(ctx, p.spend(now, bytes))
+	wait.Sleep(ctx, p.spend(now, bytes))
+	return ctx.Err()
 }
 
 // spend takes so many bytes and returns how long to wait before they go.

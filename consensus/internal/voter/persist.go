@@ -11,9 +11,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/core/replica"
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // persister writes: all appends that queued up while the last fsync ran are one
@@ -65,8 +65,8 @@ func (v *Voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.
 			}
 			v.hurry()
 		}
-		if err := mailbox.Sleep(ctx, time.Second); err != nil {
-			return nil, err
+		if !wait.Sleep(ctx, time.Second) {
+			return nil, ctx.Err()
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (v *Voter) awaitResources(err error, retries int) bool {
 		return false
 	}
 	v.host.StorageWaits("a file operation", err)
-	return retries == 0 || mailbox.Sleep(v.ctx, shortagePause) == nil
+	return retries == 0 || wait.Sleep(v.ctx, shortagePause)
 }
 
 // deliver brings responses of our own storage to the loop and to peers, and a swap to the applier.

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -206,7 +206,7 @@ func holdOn(ctx context.Context, st *transport.Stream, all int64) (over func()) 
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for mailbox.Sleep(ctx, protocol.BulkTimeout/4) == nil && have(st, all) == nil {
+		for wait.Sleep(ctx, protocol.BulkTimeout/4) && have(st, all) == nil {
 		}
 	})
 	return func() {

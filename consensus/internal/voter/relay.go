@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -100,6 +100,6 @@ func (v *Voter) awaitOther(ctx context.Context, lead uint64) {
 		if v.view.Load().leader != lead || v.deaf.Load() {
 			return
 		}
-		mailbox.Await(ctx, mailbox.Forever, changed, nil)
+		wait.Await(ctx, wait.Forever, changed, nil)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const deadTicks = 3000 // without a word a voter no longer keeps the log: a minute at LAN
@@ -61,7 +61,7 @@ func (v *Voter) makeRoom() error {
 func (v *Voter) heeds(index uint64) bool {
 	for {
 		yes, ended := v.heeded(index)
-		if yes || ended || mailbox.Sleep(v.ctx, v.pace.Tick) != nil {
+		if yes || ended || !wait.Sleep(v.ctx, v.pace.Tick) {
 			return yes
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // A cluster whose genesis says Seeded begins with a restore. Until that is applied, which the
@@ -45,7 +45,7 @@ func (v *Voter) SeedVersion(ctx context.Context, backupVersion int) int {
 		pending := func() bool { return ctx.Err() == nil && v.office() == o && v.versions.Cluster() < v.versions.Level }
 		for u := (&upgrader{voter: v, office: o, began: time.Now()}); pending() && u.hurries(); {
 			if u.step(ctx); pending() {
-				mailbox.Await(ctx, v.pace.Tick, o.over, nil)
+				wait.Await(ctx, v.pace.Tick, o.over, nil)
 			}
 		}
 	}
@@ -101,8 +101,8 @@ func (s *seeder) do(ctx context.Context, op command.Op, body command.Message) (c
 		cmd.Session, cmd.Seq, cmd.Floor = s.session, s.seq, s.seq
 	}
 	for !s.office.voter.propose(protocol.Proposal{Sink: s, Op: op, Cmd: cmd.Encode()}) {
-		if err := mailbox.Sleep(ctx, protocol.RetryWait); err != nil {
-			return command.Result{}, err
+		if !wait.Sleep(ctx, protocol.RetryWait) {
+			return command.Result{}, ctx.Err()
 		}
 	}
 	select {

@@ -10,10 +10,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -50,7 +50,7 @@ type sender struct {
 	voter *Voter
 	to    *peer
 	class transport.Class
-	bell  mailbox.Signal
+	bell  wait.Signal
 
 	mu    sync.Mutex // guards what follows
 	queue []*raftpb.Message
@@ -68,9 +68,9 @@ type ack struct {
 
 func (v *Voter) newPeer(id uint64, name string) *peer {
 	p := &peer{id: id, name: name}
-	p.ctl = sender{voter: v, to: p, class: transport.ClassRaftCtl, bell: mailbox.NewSignal()}
-	p.log = sender{voter: v, to: p, class: transport.ClassRaftLog, bell: mailbox.NewSignal()}
-	p.bulk = carrier{voter: v, to: p, bell: mailbox.NewSignal()}
+	p.ctl = sender{voter: v, to: p, class: transport.ClassRaftCtl, bell: wait.NewSignal()}
+	p.log = sender{voter: v, to: p, class: transport.ClassRaftLog, bell: wait.NewSignal()}
+	p.bulk = carrier{voter: v, to: p, bell: wait.NewSignal()}
 	return p
 }
 

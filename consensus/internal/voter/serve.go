@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -61,7 +61,7 @@ func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *t
 	if !ok {
 		return
 	}
-	c := &caller{voter: v, peer: from.Name, guard: g, stream: st, bell: mailbox.NewSignal(), office: o, policy: access.Changed(v.cfg.Access)}
+	c := &caller{voter: v, peer: from.Name, guard: g, stream: st, bell: wait.NewSignal(), office: o, policy: access.Changed(v.cfg.Access)}
 	// Before the welcome, so that no event falls between the two.
 	v.owners.add(c, g.routes(sessions)...)
 	defer v.owners.drop(c)
@@ -95,7 +95,7 @@ func (srv *Server) awaitOffice(ctx context.Context, v *Voter) *office {
 		if !v.elected() {
 			return nil
 		}
-		mailbox.Await(ctx, mailbox.Forever, changed, nil)
+		wait.Await(ctx, wait.Forever, changed, nil)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ type caller struct {
 	guard  *guard
 	stream *transport.Stream
 	office *office
-	bell   mailbox.Signal
+	bell   wait.Signal
 	policy <-chan struct{} // closed when the policy changes; only the writer uses it
 
 	lane    atomic.Pointer[caller] // the express lane of this stream, if it has one
@@ -295,8 +295,8 @@ func (c *caller) commands(ctx context.Context, p *protocol.Parser) error {
 	// Not read further meanwhile, so that the caller's stream fills up and stops it: back
 	// pressure instead of memory.
 	for len(batch) > 0 && !c.voter.propose(batch...) {
-		if err := mailbox.Sleep(ctx, protocol.RetryWait); err != nil {
-			return err
+		if !wait.Sleep(ctx, protocol.RetryWait) {
+			return ctx.Err()
 		}
 	}
 	return nil
@@ -315,8 +315,8 @@ func (c *caller) queries(ctx context.Context, p *protocol.Parser) error {
 			continue
 		}
 		for !c.voter.reads.Put(r) {
-			if err := mailbox.Sleep(ctx, protocol.RetryWait); err != nil {
-				return err
+			if !wait.Sleep(ctx, protocol.RetryWait) {
+				return ctx.Err()
 			}
 		}
 	}

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -25,7 +25,7 @@ type audience struct {
 	voter  *Voter
 	guard  *guard
 	stream *transport.Stream
-	bell   mailbox.Signal
+	bell   wait.Signal
 	policy <-chan struct{} // closed when the policy changes; only the writer uses it
 	wg     sync.WaitGroup  // the openings
 
@@ -62,7 +62,7 @@ func (srv *Server) serveWatch(ctx context.Context, _ transport.Peer, st *transpo
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(v.ctx, cancel)()
-	a := &audience{voter: v, guard: v.guardOf(ctx), stream: st, bell: mailbox.NewSignal(), all: map[uint64]*listener{}}
+	a := &audience{voter: v, guard: v.guardOf(ctx), stream: st, bell: wait.NewSignal(), all: map[uint64]*listener{}}
 	a.policy = access.Changed(v.cfg.Access)
 	a.readsProgress = p.More() && p.Uvarint()&protocol.FeatureProgress != 0
 	v.hub.attach(a)
@@ -314,7 +314,7 @@ func (a *audience) tell(out []byte, l *listener) ([]byte, error) {
 // near is a subscription at this node's own replica.
 type near struct {
 	sub    *subscription
-	bell   mailbox.Signal
+	bell   wait.Signal
 	shares bool // its consumer needs no copies; see callctx.WithReadOnlyEvents
 }
 
@@ -323,7 +323,7 @@ type near struct {
 func (v *Voter) Watch(ctx context.Context, w protocol.WatchRequest) (protocol.Subscription, error) {
 	ctx, done := context.WithTimeout(ctx, protocol.MarkTimeout)
 	defer done()
-	n := &near{bell: mailbox.NewSignal(), shares: callctx.ReadOnlyEvents(ctx)}
+	n := &near{bell: wait.NewSignal(), shares: callctx.ReadOnlyEvents(ctx)}
 	var err error
 	n.sub, err = v.subscribe(ctx, w, n.bell.Notify)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -103,7 +103,7 @@ func (srv *Server) answerNextLeader(ctx context.Context, from transport.Peer, re
 	for {
 		term, leader, changed := srv.hint.Read()
 		answer, err := srv.answerLeader(ctx, from, hash)
-		if err != nil || term > after && leader != "" || !mailbox.Await(ctx, mailbox.Forever, changed, nil) {
+		if err != nil || term > after && leader != "" || !wait.Await(ctx, wait.Forever, changed, nil) {
 			return answer, err
 		}
 	}

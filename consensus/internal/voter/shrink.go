@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -44,7 +44,7 @@ func (s *shrinkage) observe(r config.Retention, size int64, entries int) bool {
 // reclaimer frees storage while no entries arrive. It has the applier consider a snapshot, and drops
 // log that the last snapshot left behind, for a follower that lagged or because of a crash.
 func (v *Voter) reclaimer(ctx context.Context) {
-	for mailbox.Sleep(ctx, reclaimEvery) == nil && !v.poisoned() {
+	for wait.Sleep(ctx, reclaimEvery) && !v.poisoned() {
 		v.applies.Ready.Notify()
 		v.dropBody()
 		if err := v.trimLog(); err != nil {

@@ -16,10 +16,10 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // snapshotter writes the machine to disk now and then, so that a restart replays
@@ -188,7 +188,7 @@ func (v *Voter) retrySnapshot(ctx context.Context, began time.Time, cause error)
 	s := &v.snap
 	for {
 		v.host.StorageWaits("a snapshot", cause)
-		if mailbox.Sleep(ctx, time.Second) != nil {
+		if !wait.Sleep(ctx, time.Second) {
 			return
 		}
 		s.mu.Lock()

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -44,10 +44,10 @@ func (v *Voter) upgrade(ctx context.Context) {
 		changed := v.host.Changed()
 		if o := v.office(); o != nil {
 			(&upgrader{voter: v, office: o, began: time.Now()}).run(ctx)
-			mailbox.Await(ctx, mailbox.Forever, o.over, nil)
+			wait.Await(ctx, wait.Forever, o.over, nil)
 			continue
 		}
-		mailbox.Await(ctx, mailbox.Forever, changed, nil)
+		wait.Await(ctx, wait.Forever, changed, nil)
 	}
 }
 
@@ -64,13 +64,13 @@ func (u *upgrader) run(ctx context.Context) {
 		if v.versions.Cluster() >= v.versions.Level {
 			return
 		}
-		wait := time.Second
+		pause := time.Second
 		if seeded && u.hurries() {
-			wait = v.pace.Tick
+			pause = v.pace.Tick
 		} else {
 			settle()
 		}
-		mailbox.Await(ctx, wait, changed, u.office.over)
+		wait.Await(ctx, pause, changed, u.office.over)
 	}
 }
 

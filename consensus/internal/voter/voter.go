@@ -24,6 +24,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -63,7 +64,7 @@ type Voter struct {
 	wg     sync.WaitGroup
 
 	loop    loop                               // the loop goroutine's own
-	bell    mailbox.Signal                     // wakes the loop
+	bell    wait.Signal                        // wakes the loop
 	inbox   mailbox.Mailbox[*raftpb.Message]   // from peers
 	acks    mailbox.Mailbox[*raftpb.Message]   // of our own disk and machine: never full
 	props   mailbox.Mailbox[protocol.Proposal] // commands for the next entries, if this voter leads
@@ -75,7 +76,7 @@ type Voter struct {
 	spareReads  sync.Pool                 // of *reading, for Query
 	confirmed   chan confirmed            // from the loop to the reader; a round that finds no room is lost
 	applied     atomic.Uint64             // index of the last entry in the machine
-	appliedBell mailbox.Signal            // rung when applied has moved
+	appliedBell wait.Signal               // rung when applied has moved
 
 	// fresh is when the read round began that was confirmed last and is applied
 	// here; nil before the first.
@@ -113,15 +114,15 @@ type Voter struct {
 	memory  memoryMonitor
 
 	seats     atomic.Pointer[Members]
-	heard     atomic.Bool    // something came from a leader
-	pilotBell mailbox.Signal // the autopilot is to look now
+	heard     atomic.Bool // something came from a leader
+	pilotBell wait.Signal // the autopilot is to look now
 	leaving   leaving
 	wishes    chan wish // of operators, for the autopilot
 
 	receiver      receiver
-	installed     atomic.Uint64  // index of the newest snapshot that was installed
-	installedBell mailbox.Signal // rung when installed has moved
-	carrying      chan struct{}  // a place for each snapshot on its way to a peer
+	installed     atomic.Uint64 // index of the newest snapshot that was installed
+	installedBell wait.Signal   // rung when installed has moved
+	carrying      chan struct{} // a place for each snapshot on its way to a peer
 	pins          pins
 	copying       chan struct{} // a place for the copy that is on its way to a node
 }
@@ -218,15 +219,15 @@ func (srv *Server) Open(s *bootstrap.Store, g *founding.Genesis, id bootstrap.Id
 	v.loop.rep = rep
 	v.view.Store(&view{})
 	// One bell for all that the loop takes, so that it can sleep on a single channel.
-	v.bell = mailbox.NewSignal()
+	v.bell = wait.NewSignal()
 	v.inbox = mailbox.Mailbox[*raftpb.Message]{Ready: v.bell, Max: maxInbox}
 	v.acks.Ready = v.bell
 	v.props = mailbox.Mailbox[protocol.Proposal]{Ready: v.bell, Max: maxProposed}
 	v.orders.Ready = v.bell
-	v.appends.Ready, v.applies.Ready = mailbox.NewSignal(), mailbox.NewSignal()
-	v.reads = mailbox.Mailbox[*reading]{Ready: mailbox.NewSignal(), Max: maxProposed}
+	v.appends.Ready, v.applies.Ready = wait.NewSignal(), wait.NewSignal()
+	v.reads = mailbox.Mailbox[*reading]{Ready: wait.NewSignal(), Max: maxProposed}
 	v.confirmed = make(chan confirmed, 64)
-	v.appliedBell, v.installedBell, v.pilotBell = mailbox.NewSignal(), mailbox.NewSignal(), mailbox.NewSignal()
+	v.appliedBell, v.installedBell, v.pilotBell = wait.NewSignal(), wait.NewSignal(), wait.NewSignal()
 	v.receiver.place = make(chan struct{}, 1)
 	v.carrying = make(chan struct{}, maxCarried)
 	v.copying = make(chan struct{}, 1)

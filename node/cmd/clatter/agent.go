@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/cmd/clatter/internal/sidecar"
 	"github.com/clatter-go/clatter/node/internal/doctor"
@@ -278,8 +279,9 @@ func untilClosed(ctx context.Context, n *node.Node) (_ context.Context, stop fun
 
 // logReadiness returns when the node is ready or ctx ends, and logs what it waits for until then.
 func logReadiness(ctx context.Context, n *node.Node, log *slog.Logger) {
-	for wait := 5 * time.Second; ; wait = min(2*wait, 5*time.Minute) {
-		attempt, cancel := context.WithTimeout(ctx, wait)
+	retry := wait.Backoff{First: 5 * time.Second, Max: 5 * time.Minute}
+	for {
+		attempt, cancel := context.WithTimeout(ctx, retry.Next())
 		err := n.Ready(attempt)
 		if err != nil {
 			<-attempt.Done() // a damaged replica fails at once

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
@@ -185,12 +186,7 @@ func (a *app) awaitTask(ctx context.Context, in *inspect.Inspector, queue, id st
 // explainWait says why a task is not running whenever the reason changes, until ctx ends.
 func (a *app) explainWait(ctx context.Context, in *inspect.Inspector, queue, id string) {
 	var told workqueue.WaitReason
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second):
-		}
+	for wait.Sleep(ctx, time.Second) {
 		page, err := in.Tasks(ctx, queue, inspect.Search{IDs: []string{id}}) // without the payload
 		if err != nil || len(page.Tasks) == 0 {
 			continue

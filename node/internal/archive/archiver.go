@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/backup"
 )
 
@@ -155,11 +156,9 @@ func (a *Archiver) dutyAt(p localstate.Position) duty {
 
 // run carries out the node's duty when it changes, and then at every interval.
 func (a *Archiver) run(ctx context.Context) {
-	var (
-		last    duty
-		due     time.Time
-		backoff time.Duration
-	)
+	var last duty
+	var due time.Time
+	retry := wait.Backoff{First: min(poll, a.cfg.Interval), Max: min(maxBackoff, a.cfg.Interval)}
 	for {
 		changed, p := a.cfg.Replica.Changed(), a.cfg.Replica.Position()
 		now := a.dutyAt(p)
@@ -170,13 +169,14 @@ func (a *Archiver) run(ctx context.Context) {
 			if now == saving { // as the leader it does not follow the backups of others
 				a.update(func(s *state) { s.arrivals = arrivals{} })
 			}
-			last, due, backoff = now, time.Time{}, 0
+			last, due = now, time.Time{}
+			retry.Reset()
 		}
-		if wait := time.Until(due); wait > 0 || now == idle {
+		if pause := time.Until(due); pause > 0 || now == idle {
 			if now == idle {
-				wait = poll
+				pause = poll
 			}
-			if !sleep(ctx, min(wait, poll), changed) {
+			if !wait.SleepOr(ctx, min(pause, poll), changed) {
 				return
 			}
 			continue
@@ -189,14 +189,15 @@ func (a *Archiver) run(ctx context.Context) {
 		// An early retry would not decode either, and a full store would have all replicas encode their state all the time.
 		hopeless := errors.Is(err, errUndecodable) || now == watching && errors.As(err, new(writeError))
 		if a.report(now, err); err != nil && !hopeless {
-			backoff = min(max(2*backoff, poll), maxBackoff, a.cfg.Interval)
+			backoff := retry.Next()
 			due = time.Now().Add(backoff/2 + rand.N(backoff/2))
 			continue
 		}
 		// The next backup is to be complete one interval after this one began. If the store is too slow
 		// for that, the node rests for as long as it has worked.
 		took := time.Since(began)
-		due, backoff = began.Add(max(a.cfg.Interval-took, min(2*took, a.cfg.Interval))), 0
+		due = began.Add(max(a.cfg.Interval-took, min(2*took, a.cfg.Interval)))
+		retry.Reset()
 		if at := a.known().arrivals.overdueAt; now == watching && at.After(began) && at.Before(due) {
 			due = at
 		}
@@ -307,16 +308,4 @@ func (a *Archiver) Status() *Status {
 		status.Err = display.Text(s.err.Error())
 	}
 	return status
-}
-
-// sleep waits for d or for wake, and reports whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 var errConflict = errors.New("another cluster of the same name owns the backup store")
@@ -112,7 +113,7 @@ func (a *Archiver) contest(ctx context.Context, c catalog, rival owner, self for
 // beat renews the claim at every heartbeat for which active is true, until ctx ends. It first checks that
 // the folder is still this group's.
 func (a *Archiver) beat(ctx context.Context, active func() bool) {
-	for took := time.Duration(0); sleep(ctx, max(forming.Heartbeat-took, poll), nil); {
+	for took := time.Duration(0); wait.Sleep(ctx, max(forming.Heartbeat-took, poll)); {
 		began := time.Now()
 		if active() {
 			// One call that hangs is soon repeated, but a store that is always slow gets more time.
@@ -142,7 +143,7 @@ const (
 // store, and keeps the claim alive for a leader that cannot reach the store.
 func (a *Archiver) standIn(ctx context.Context) {
 	var seen vigil
-	for surveyed := (time.Time{}); sleep(ctx, followEvery, nil); {
+	for surveyed := (time.Time{}); wait.Sleep(ctx, followEvery); {
 		p := a.cfg.Replica.Position()
 		if p.Cluster == 0 || p.Leads || p.Unseeded {
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // When all nodes stop, the final backup is up to the last voter, which is the leader. This file has the
@@ -32,7 +33,7 @@ func (a *Archiver) BeginLeave(ctx context.Context) (stop func()) {
 		for stepDowns := 0; stepDowns < maxStepDowns && ctx.Err() == nil; {
 			changed, p := a.cfg.Replica.Changed(), a.cfg.Replica.Position()
 			if !p.Leads || p.Unseeded || p.Voters < 2 {
-				sleep(ctx, poll, changed)
+				wait.SleepOr(ctx, poll, changed)
 				continue
 			}
 			err := a.probe(ctx, p.Cluster)
@@ -42,7 +43,7 @@ func (a *Archiver) BeginLeave(ctx context.Context) (stop func()) {
 			a.cfg.Logger.Warn("backups: this node leaves and cannot write to the store, so another voter is to lead and save the final backup", "err", display.Error(err))
 			a.cfg.Replica.StepDown()
 			stepDowns++
-			sleep(ctx, poll, changed)
+			wait.SleepOr(ctx, poll, changed)
 		}
 	})
 	return func() {
@@ -75,10 +76,10 @@ func (a *Archiver) saveParting(ctx context.Context) {
 	}
 	a.Close()
 	// The last voter may be saving a later state. The random part lets one of several replicas go first.
-	wait := (2*partingPoll + s.saveTime) * 3 / 2
-	wait += rand.N(wait)
+	pause := (2*partingPoll + s.saveTime) * 3 / 2
+	pause += rand.N(pause)
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(deadline)-2*s.saveTime)
+		pause = min(pause, time.Until(deadline)-2*s.saveTime)
 	}
 	var err error
 	for began := time.Now(); ; {
@@ -88,8 +89,8 @@ func (a *Archiver) saveParting(ctx context.Context) {
 		if s = a.known(); err == nil && (s.owner == (owner{}) || s.newest.index >= p.Index) {
 			return
 		}
-		left := wait - time.Since(began)
-		if err != nil || left <= 0 || !sleep(ctx, min(max(partingPoll, wait/5), left), nil) {
+		left := pause - time.Since(began)
+		if err != nil || left <= 0 || !wait.Sleep(ctx, min(max(partingPoll, pause/5), left)) {
 			break
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // seed gives a new cluster its first state.
@@ -95,12 +96,12 @@ func (a *Archiver) awaitHolders(ctx context.Context, m *machine.Machine, to mach
 	if short == 0 {
 		return true
 	}
-	wait := leases[short-1] - time.Since(stopped)
-	if wait > 0 && a.known().err == nil {
+	pause := leases[short-1] - time.Since(stopped)
+	if pause > 0 && a.known().err == nil {
 		a.cfg.Replica.Explain("waiting for the locks of the previous cluster to expire")
-		a.cfg.Logger.Info("backups: waiting for the locks of the previous cluster to expire", "wait", wait.Round(time.Second))
+		a.cfg.Logger.Info("backups: waiting for the locks of the previous cluster to expire", "wait", pause.Round(time.Second))
 	}
-	return sleep(ctx, wait, nil)
+	return wait.Sleep(ctx, pause)
 }
 
 func (a *Archiver) restore(ctx context.Context, m *machine.Machine, to machine.Destination) error {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/backup"
 )
 
@@ -147,7 +148,7 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	var beats sync.WaitGroup
 	beats.Go(func() { a.beat(beating, func() bool { return complete }) }) // keeps a successor waiting
 	b, err := a.saveFinal(ctx, p.Cluster, complete)
-	for began := time.Now(); err != nil && !errors.Is(err, errConflict) && (limited || time.Since(began) < finalPatience) && sleep(ctx, poll/4, nil); {
+	for began := time.Now(); err != nil && !errors.Is(err, errConflict) && (limited || time.Since(began) < finalPatience) && wait.Sleep(ctx, poll/4); {
 		if next, again := a.saveFinal(ctx, p.Cluster, complete); again == nil || ctx.Err() == nil {
 			b, err = next, again
 		}

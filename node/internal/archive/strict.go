@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // A strict cluster serves only for forming.ClaimValidity after its leader has begun a write of the claim
@@ -39,15 +40,15 @@ func (a *Archiver) holdClaim(ctx context.Context) {
 		if gate != t.gate {
 			t = tenure{gate: gate}
 		}
-		wait := time.Until(t.due)
+		pause := time.Until(t.due)
 		switch {
 		case gate == nil:
-			wait = poll
+			pause = poll
 		case p.Unseeded:
-			wait = partingPoll
+			pause = partingPoll
 		}
-		if wait > 0 {
-			sleep(ctx, wait, changed)
+		if pause > 0 {
+			wait.SleepOr(ctx, pause, changed)
 			continue
 		}
 		err := a.extend(ctx, &t, p.Cluster)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // A new group, whether it was bootstrapped or has re-formed, watches the claim of its predecessor until
@@ -100,7 +101,7 @@ func (a *Archiver) awaitPredecessor(ctx context.Context, own forming.Group) (pre
 		}
 		_, lease := a.cfg.Replica.Members()
 		_, err = forming.Decide(forming.Evidence{Claim: &p.evidence, Lease: lease})
-		wait, waits := errors.AsType[*forming.Wait](err)
+		delay, waits := errors.AsType[*forming.Wait](err)
 		if err == nil {
 			return p, a.relist(ctx, &p)
 		} else if !waits {
@@ -108,9 +109,9 @@ func (a *Archiver) awaitPredecessor(ctx context.Context, own forming.Group) (pre
 		}
 		if !told && a.known().err == nil {
 			a.cfg.Replica.Explain("checking that the previous cluster has stopped")
-			a.cfg.Logger.Info("backups: the previous cluster left no final backup; checking that it has stopped", "wait", wait.Left.Round(time.Second))
+			a.cfg.Logger.Info("backups: the previous cluster left no final backup; checking that it has stopped", "wait", delay.Left.Round(time.Second))
 		}
-		if !sleep(ctx, min(poll, wait.Left), nil) {
+		if !wait.Sleep(ctx, min(poll, delay.Left)) {
 			return p, ctx.Err()
 		}
 	}

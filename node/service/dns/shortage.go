@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Package dns of miekg spins while there is no free file descriptor, and stops at other shortages.
@@ -18,15 +19,7 @@ const shortagePause = 50 * time.Millisecond
 
 // waitedOut pauses and reports true if err is a shortage and ctx has not ended.
 func waitedOut(ctx context.Context, err error) bool {
-	if !vfs.IsShortage(err) {
-		return false
-	}
-	select {
-	case <-time.After(shortagePause):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return vfs.IsShortage(err) && wait.Sleep(ctx, shortagePause)
 }
 
 type retryingListener struct {

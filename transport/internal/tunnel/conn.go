@@ -19,6 +19,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Frame types.
@@ -71,7 +73,7 @@ type Conn struct {
 	close      context.CancelFunc
 	reading    context.Context // ends when Receive has failed
 	endReading context.CancelFunc
-	wake       chan struct{}
+	wake       wait.Signal
 
 	mu     sync.Mutex
 	queued []byte
@@ -79,7 +81,7 @@ type Conn struct {
 
 // New returns an end of a tunnel over c. dialed says whether it is the TLS client.
 func New(c *tls.Conn, dialed bool) *Conn {
-	t := &Conn{tls: c, dialed: dialed, in: bufio.NewReaderSize(c, 2*MaxPayload), wake: make(chan struct{}, 1)}
+	t := &Conn{tls: c, dialed: dialed, in: bufio.NewReaderSize(c, 2*MaxPayload), wake: wait.NewSignal()}
 	t.closing, t.close = context.WithCancel(context.Background())
 	t.reading, t.endReading = context.WithCancel(context.Background())
 	t.proof.Store(new([]byte))
@@ -140,10 +142,7 @@ func (c *Conn) Send(datagram []byte) {
 		c.queued = appendFrame(c.queued, frameDatagram, datagram)
 	}
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	c.wake.Notify()
 }
 
 // Close makes Run write what is queued and return. It does not wait.

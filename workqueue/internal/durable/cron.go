@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -25,7 +26,7 @@ func (d *Queue) AddCron(ctx context.Context, name string, s queuetype.Schedule, 
 	t := &timetable{
 		durable: d, name: name, schedule: sane{s}, catchUp: c, expiry: options.Expiry,
 		description: sane{s}.String(), definition: definition(sane{s}, c, options), make: mk,
-		changed: make(chan struct{}, 1),
+		changed: wait.NewSignal(),
 	}
 	err := d.supports(ctx, *options)
 	if err == nil {
@@ -80,7 +81,7 @@ type timetable struct {
 	rank        uint64          // orders the registrations of all nodes; 0 at cluster version 1
 	ctx         context.Context // ends when another one replaces it, or it is removed
 	stop        context.CancelCauseFunc
-	changed     chan struct{} // the cluster has a newer record; see cronWatch
+	changed     wait.Signal   // the cluster has a newer record; see cronWatch
 	stamp       atomic.Uint64 // of record
 	latest      atomic.Bool   // see Queue.upgradeCrons
 

@@ -122,7 +122,7 @@ func (d *Queue) upgradeCrons() error {
 	for i := range states {
 		if t := crons[states[i].Name]; t != nil && t.rank == 0 && t.description == states[i].Schedule {
 			t.latest.Store(true)
-			t.wake()
+			t.changed.Notify()
 		}
 	}
 	return err

@@ -96,14 +96,6 @@ func (d *Queue) wakeCron(name string, stamp uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t := d.crons[name]; t != nil && t.stamp.Load() != stamp {
-		t.wake()
-	}
-}
-
-// wake makes the timetable read its record again.
-func (t *timetable) wake() {
-	select {
-	case t.changed <- struct{}{}:
-	default:
+		t.changed.Notify()
 	}
 }

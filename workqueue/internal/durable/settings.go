@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -166,7 +167,8 @@ func (d *Queue) noteDeclared(session context.Context, worker, legacy bool, rank 
 // its session. Its next submit may be a long time away.
 func (d *Queue) redeclareSubmitter() {
 	e := d.engine
-	for pause := time.Second; e.Sleep(pause) && !e.IsDraining(); pause = min(2*pause, upgradePoll) {
+	retry := wait.Backoff{First: time.Second, Max: upgradePoll}
+	for retry.Sleep(e.Ctx) && !e.IsDraining() {
 		d.declared.mu.Lock()
 		withdrawn := d.declared.rank == 0
 		d.declared.mu.Unlock()

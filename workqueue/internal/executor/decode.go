@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
@@ -36,7 +37,7 @@ type Readers struct {
 	mu       sync.Mutex // guards what follows
 	types    map[reflect.Type]*payloadType
 	renewing bool
-	pause    time.Duration // before the last renewal
+	retry    wait.Backoff // between renewals
 }
 
 type payloadType struct {
@@ -108,8 +109,8 @@ func (x *Executor) renewReader() {
 	if r.renewing {
 		return
 	}
-	r.renewing, r.pause = true, min(max(2*r.pause, 5*time.Second), 5*time.Minute)
-	pause := r.pause
+	r.renewing, r.retry.First, r.retry.Max = true, 5*time.Second, 5*time.Minute
+	pause := r.retry.Next()
 	e.Go(func() {
 		if !e.Sleep(pause) {
 			return
@@ -155,10 +156,7 @@ func (x *Executor) DeclineInPool(ctx context.Context, t reflect.Type, j *Job, er
 	v := x.Decline(t, j, err)
 	if v.Reader == 0 {
 		x.Source.End(j, v)
-		select {
-		case <-time.After(2 * v.Delay):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, 2*v.Delay)
 	}
 	return &v
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Env is what the queues of one node share: its connections, its goroutines, and how far it has
@@ -113,16 +114,7 @@ func (e *Env) IsDraining() bool {
 }
 
 // Sleep waits; false: the engine ends.
-func (e *Env) Sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-e.Ctx.Done():
-		return false
-	}
-}
+func (e *Env) Sleep(d time.Duration) bool { return wait.Sleep(e.Ctx, d) }
 
 // BeginDrain ends the Handle calls. It may be called again.
 func (e *Env) BeginDrain() {

@@ -111,7 +111,7 @@ func (o *Victim) told(n int) {
 // reports were stuck may ask again.
 func (t *Thief) settled(n int, unstuck bool) {
 	if unstuck {
-		t.wake()
+		t.kick.Notify()
 	}
 	if n == 0 || t.unsent.Add(-int64(n)) > 0 {
 		return
@@ -149,7 +149,7 @@ func (o *Victim) judge(p executor.Peer, known bool, now time.Time) (over bool, w
 			o.thief.unsent.Add(int64(o.outbox.Len()))
 			o.rest, o.gone = time.Time{}, false
 			o.report()
-			o.thief.wake()
+			o.thief.kick.Notify()
 		}
 		o.seen = true
 	case known && p.Alive, !known && o.seen: // we have forgotten what we had of it, or it has left
@@ -198,7 +198,7 @@ func (t *Thief) judge(o *Victim, p executor.Peer, known bool, now time.Time) tim
 		next.mu.Unlock()
 		t.judge(next, p, known, now)
 	}
-	t.wake()
+	t.kick.Notify()
 	return ReviewInterval
 }
 

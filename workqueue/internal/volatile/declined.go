@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 )
@@ -25,8 +26,8 @@ type aside struct {
 	mu      sync.Mutex                 // guards what follows
 	groups  map[string][]*executor.Job // by the readers that have declined them
 	tending bool
-	pause   time.Duration // before the next retry of all
-	tended  time.Time     // when tend last returned
+	retry   wait.Backoff // between retries of all
+	tended  time.Time    // when tend last returned
 }
 
 func (a *aside) put(j *executor.Job) {
@@ -133,9 +134,9 @@ func (v *Queue) tend() {
 	a := &v.aside
 	a.mu.Lock()
 	if time.Since(a.tended) > maxAsidePause {
-		a.pause = time.Second
+		a.retry = wait.Backoff{First: time.Second, Max: maxAsidePause}
 	}
-	pause := a.pause
+	retry := a.retry
 	a.mu.Unlock()
 	for retried := time.Now(); ; {
 		if a.added.Swap(false) {
@@ -145,13 +146,14 @@ func (v *Queue) tend() {
 			return
 		}
 		// Many jobs are tried more seldom, which bounds the work per second.
-		if time.Since(retried) >= pause+time.Duration(a.n.Load())*time.Millisecond {
+		if time.Since(retried) >= retry.Peek()+time.Duration(a.n.Load())*time.Millisecond {
 			v.retryDeclined()
-			retried, pause = time.Now(), min(2*pause, maxAsidePause)
+			retried = time.Now()
+			retry.Next()
 		}
 		a.mu.Lock()
 		if a.n.Load() == 0 {
-			a.tending, a.pause, a.tended = false, pause, time.Now()
+			a.tending, a.retry, a.tended = false, retry, time.Now()
 			a.mu.Unlock()
 			return
 		}

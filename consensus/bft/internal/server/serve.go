@@ -12,8 +12,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/app"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 const (
@@ -54,7 +54,7 @@ func (s *Server) accept(l net.Listener, e Engine) {
 	for warned := false; ; {
 		raw, err := l.Accept()
 		if err != nil {
-			if errors.Is(err, net.ErrClosed) || mailbox.Sleep(s.ctx, acceptPause) != nil {
+			if errors.Is(err, net.ErrClosed) || !wait.Sleep(s.ctx, acceptPause) {
 				return
 			}
 			if !warned {
@@ -254,7 +254,7 @@ func (s *Server) announceCharter() {
 }
 
 func (s *Server) heartbeat() {
-	for mailbox.Sleep(s.ctx, wire.Heartbeat) == nil {
+	for wait.Sleep(s.ctx, wire.Heartbeat) {
 		height := wire.Number(s.Height())
 		for _, c := range s.clients.all() {
 			c.Send(wire.FrameHeight, height)

@@ -17,7 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/app"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Engine orders transactions. It calls [Server.Check] before it keeps one, and [Server.Apply] with
@@ -52,7 +52,7 @@ type Server struct {
 	ctx      context.Context // ends with Close
 	stop     context.CancelFunc
 	work     sync.WaitGroup
-	applied  mailbox.Signal // wakes the time voter
+	applied  wait.Signal // wakes the time voter
 	verified verified
 	pending  pending
 	clients  clients
@@ -74,7 +74,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cluster: cfg.Charter.Name, key: slices.Clone(cfg.Key), log: cfg.Log, report: cfg.Report, applied: mailbox.NewSignal(), app: state, stepBegan: time.Now()}
+	s := &Server{cluster: cfg.Charter.Name, key: slices.Clone(cfg.Key), log: cfg.Log, report: cfg.Report, applied: wait.NewSignal(), app: state, stepBegan: time.Now()}
 	if s.log == nil {
 		s.log = slog.Default()
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Type says what the payload of a frame is.
@@ -60,7 +62,7 @@ type Conn struct {
 	tls    *tls.Conn
 	reader *bufio.Reader
 	shared *atomic.Int64
-	wake   chan struct{}
+	wake   wait.Signal
 
 	mu       sync.Mutex
 	queue    []frame
@@ -72,7 +74,7 @@ type Conn struct {
 // NewConn wraps a connection. shared counts the queued bytes of all connections of one peer. The
 // owner must run WriteLoop.
 func NewConn(c *tls.Conn, shared *atomic.Int64) *Conn {
-	return &Conn{tls: c, reader: bufio.NewReader(c), shared: shared, wake: make(chan struct{}, 1)}
+	return &Conn{tls: c, reader: bufio.NewReader(c), shared: shared, wake: wait.NewSignal()}
 }
 
 // Read returns the next frame, whose payload may have limit bytes.
@@ -104,7 +106,7 @@ func (c *Conn) Send(typ Type, payload []byte) {
 	if full {
 		c.Close()
 	}
-	c.signal()
+	c.wake.Notify()
 }
 
 // Queued returns about how many bytes have not been written yet.
@@ -112,13 +114,6 @@ func (c *Conn) Queued() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.queued
-}
-
-func (c *Conn) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
 }
 
 // WriteLoop writes the queued frames until the connection is closed.
@@ -159,7 +154,7 @@ func (c *Conn) Drain() {
 	c.mu.Lock()
 	c.draining = true
 	c.mu.Unlock()
-	c.signal()
+	c.wake.Notify()
 }
 
 // Close ends Read and WriteLoop. It does not block.
@@ -169,5 +164,5 @@ func (c *Conn) Close() {
 	c.queue, c.queued, c.closed = nil, 0, true
 	c.mu.Unlock()
 	_ = c.tls.NetConn().Close() // tls.Conn.Close would wait to write an alert
-	c.signal()
+	c.wake.Notify()
 }
