@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -59,7 +60,7 @@ type tracer struct {
 
 	mu     sync.Mutex // taken after List.mu
 	traces map[netip.AddrPort]*trace
-	warned time.Time
+	warned throttle.Log
 }
 
 // run samples until ctx ends. A node that has a cluster samples rarely, only to find others: a balancer
@@ -133,8 +134,7 @@ func (tr *tracer) record(seed netip.AddrPort, met transport.Peer, problem string
 		tr.traces[seed] = t
 	}
 	// A node that has just stopped fails the check once, so only a repeated failure is logged.
-	if problem != "" && t.problem != "" && time.Since(tr.warned) >= keepAnswer {
-		tr.warned = time.Now()
+	if problem != "" && t.problem != "" && tr.warned.Allow("", keepAnswer) {
 		tr.list.logs.say(line{level: slog.LevelWarn, text: problem})
 	}
 	t.silent = err != nil && !errors.Is(err, transport.ErrIdentity)

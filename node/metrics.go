@@ -64,8 +64,7 @@ func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
 	defer func() { <-s.turn }()
 	if state := report.State; state != nil && !state.Stale {
 		err := errors.Join(n.readAllQueues(reading, state), n.readVacancies(reading, state))
-		if err != nil && ctx.Err() == nil && time.Since(s.warned) > time.Minute {
-			s.warned = time.Now()
+		if err != nil && ctx.Err() == nil && s.warned.Allow("", time.Minute) {
 			n.sessions.Logger().Warn("the metrics may cover only 100 queues and elections", "node", n.name, "err", display.Error(err))
 		}
 	}

@@ -2,9 +2,9 @@ package node
 
 import (
 	"strings"
-	"time"
 
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 // scrapes is what a node remembers between calls of Metrics so that no counter decreases.
@@ -15,7 +15,7 @@ type scrapes struct {
 	queues   queueCounters
 	highest  map[string]float64         // by metric
 	attached map[string]attachedCounter // by metric and labels
-	warned   time.Time
+	warned   throttle.Log
 }
 
 type attachedCounter struct{ last, total float64 }

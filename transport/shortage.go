@@ -5,6 +5,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 // noBuffers is ENOBUFS on Windows (WSAENOBUFS).
@@ -12,10 +14,12 @@ const noBuffers = syscall.Errno(10055)
 
 // shortages are the socket operations that failed for lack of memory or buffers.
 type shortages struct {
-	mu         sync.Mutex // guards what follows
-	count      uint64
-	last       error
-	at, logged time.Time
+	logged throttle.Log
+
+	mu    sync.Mutex // guards what follows
+	count uint64
+	last  error
+	at    time.Time
 }
 
 // noteShortage counts err if it is a shortage, and logs it at most once a minute.
@@ -26,12 +30,8 @@ func (t *Transport) noteShortage(err error) {
 	s := &t.gossip.shortages
 	s.mu.Lock()
 	s.count, s.last, s.at = s.count+1, err, time.Now()
-	due := s.at.Sub(s.logged) >= time.Minute
-	if due {
-		s.logged = s.at
-	}
 	s.mu.Unlock()
-	if due {
+	if s.logged.Allow("", time.Minute) {
 		t.log.Warn("the UDP socket lacks memory or buffers; packets are dropped and sent again", "err", err)
 	}
 }

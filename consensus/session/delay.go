@@ -53,8 +53,7 @@ func (e *lateError) Unwrap() error { return consensus.ErrSessionExpired }
 
 // warnOfDelay logs the loss of a lease, in the background because any caller of Valid may find it.
 func (k *Keeper) warnOfDelay(cause *lateError) {
-	now, next := k.now(), k.nextLateWarning.Load()
-	if now >= time.Duration(next) && k.nextLateWarning.CompareAndSwap(next, int64(now+lateWarningEvery)) {
+	if k.lateWarnings.Allow("", lateWarningEvery) {
 		k.Go(func(context.Context) {
 			k.log.Warn("a lease is lost, with the locks, leaderships and tasks under it", "node", k.node, "cause", cause)
 		})

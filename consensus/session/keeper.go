@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/suspend"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 // Cluster is what sessions need of the consensus room: *consensus.Client is one.
@@ -63,7 +64,7 @@ type Keeper struct {
 	locks   atomic.Pointer[LockCache] // nil until a lock needs it
 	flushBy atomic.Pointer[time.Time] // see flushLocks
 
-	nextLateWarning atomic.Int64 // owner's clock; see warnOfDelay
+	lateWarnings throttle.Log // see warnOfDelay
 
 	mu      sync.Mutex // guards what follows; no method of a Session is called under it
 	open    agenda

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -47,7 +48,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	var warned time.Time
+	var warned throttle.Log
 	for limit := patience; ; {
 		err := c.host.Election(Prefix+c.name).Run(callctx.WithWorkHeadroom(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, limit) })
 		switch {
@@ -57,8 +58,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			limit = longPatience
 		case errors.Is(err, consensus.ErrClosed) || !errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown):
 			return c.wrap(err)
-		case time.Since(warned) >= time.Minute:
-			warned = time.Now()
+		case warned.Allow("", time.Minute):
 			c.logger().Warn("twophase: this node cannot campaign to be the recoverer, and keeps trying", "err", display.Text(err.Error()))
 		}
 		wait.Sleep(ctx, interval)

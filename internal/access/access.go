@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -94,14 +95,12 @@ type checker struct {
 
 type counter struct {
 	total  atomic.Uint64
-	logged atomic.Int64 // Unix ns
+	logged throttle.Log
 }
 
 // add counts an event and reports whether to log it.
 func (c *counter) add() (total uint64, due bool) {
-	total = c.total.Add(1)
-	now, last := time.Now().UnixNano(), c.logged.Load()
-	return total, (now-last >= int64(logInterval) || now < last-int64(logInterval)) && c.logged.CompareAndSwap(last, now)
+	return c.total.Add(1), c.logged.Allow("", logInterval)
 }
 
 // New returns the Checker of the node self.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -34,9 +35,10 @@ const (
 type problems struct {
 	mu   sync.Mutex
 	seen [len(problemKinds)]struct {
-		total      uint64
-		last       string
-		at, logged time.Time
+		total  uint64
+		last   string
+		at     time.Time
+		logged throttle.Log
 	}
 }
 
@@ -46,10 +48,7 @@ func (h *Handler) note(p problem, c *caller, detail string) {
 	s := &h.problems.seen[p]
 	s.total++
 	s.last, s.at = detail, time.Now()
-	total, due := s.total, s.at.Sub(s.logged) >= logInterval
-	if due {
-		s.logged = s.at
-	}
+	total, due := s.total, s.logged.Allow("", logInterval)
 	h.problems.mu.Unlock()
 	if due {
 		h.log.Warn(problemKinds[p].log, "detail", detail, "total", total)

@@ -36,6 +36,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/attach"
@@ -100,7 +101,7 @@ type Catalog struct {
 	admission admission
 	counters  counters
 
-	existsWarning throttle
+	existsWarning throttle.Log
 
 	mu       sync.RWMutex // guards what follows, and orders tasks.Go before tasks.Wait
 	tables   map[string]*table

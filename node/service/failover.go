@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -104,27 +103,11 @@ func (c *Catalog) logSkipped(ctx context.Context, name string, missed skipped) {
 		if err != nil {
 			return
 		}
-		warning = &t.failoverWarning
+		warning = &t.warned
 	}
-	if warning.due() {
+	if warning.Allow("failover", time.Minute) {
 		c.cfg.Logger.Warn("a service has no healthy instance here, and cannot fail over", "service", cmp.Or(name, "*"), "error", missed.String())
 	}
-}
-
-// throttle limits a warning to one a minute.
-type throttle struct {
-	mu   sync.Mutex
-	last time.Time
-}
-
-func (t *throttle) due() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	due := time.Since(t.last) >= time.Minute
-	if due {
-		t.last = time.Now()
-	}
-	return due
 }
 
 // A failover catalogue that refuses a name, as a site does that does not export it, is skipped for

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -39,12 +40,11 @@ type table struct {
 	known    atomic.Bool // it has had an instance, here or in a failover catalogue, or a watcher
 	evict    wait.Signal // asks to drop it unless it is known
 
-	failoverWarning throttle
+	warned throttle.Log
 
 	mu      sync.Mutex
 	entries map[string]*entry  // by key; nil until the first read is complete
 	absent  map[string]absence // the entries that linger
-	warned  time.Time          // of a malformed record
 }
 
 // entry is a record with the load that this process puts on it. It never changes.
@@ -185,12 +185,9 @@ func (c *Catalog) watch(t *table, changes func(func(kv.Change, error) bool), loa
 func (c *Catalog) entryOf(t *table, stored kv.Entry) *entry {
 	r, err := decodeRecord(stored.Key, stored.Value)
 	t.mu.Lock()
-	old, warn := t.entries[stored.Key], err != nil && time.Since(t.warned) > time.Minute
-	if warn {
-		t.warned = time.Now()
-	}
+	old := t.entries[stored.Key]
 	t.mu.Unlock()
-	if warn {
+	if err != nil && t.warned.Allow("malformed", time.Minute) {
 		c.cfg.Logger.Warn("ignoring a malformed service record", "key", display.Name(Prefix+stored.Key), "error", err)
 	}
 	switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
@@ -41,11 +42,11 @@ type gateway struct {
 	pending atomic.Int64 // weight of the calls under way; see maxPending
 	watches atomic.Int64
 	reads   chan struct{} // see sharedReads
+	warned  throttle.Log  // by message
 
 	mu      sync.Mutex // guards what follows, and orders tasks.Add before tasks.Wait
 	open    bool       // it takes streams
 	streams int
-	warned  map[string]time.Time // by message
 	tasks   sync.WaitGroup
 }
 
@@ -78,7 +79,7 @@ func Serve(ctx context.Context, n *node.Node, cfg Config) error {
 		}
 	}
 	if err == nil {
-		g := &gateway{node: n, host: host, cfg: cfg, name: cfg.Site + "." + n.Name(), reads: make(chan struct{}, sharedReads), warned: map[string]time.Time{}}
+		g := &gateway{node: n, host: host, cfg: cfg, name: cfg.Site + "." + n.Name(), reads: make(chan struct{}, sharedReads)}
 		g.log = host.Logger.With("gateway", g.name)
 		err = g.runAttached(ctx)
 	}
@@ -266,13 +267,7 @@ func (g *gateway) admit() (release func(), err error) {
 
 // warn logs a message at most once a minute.
 func (g *gateway) warn(message string, args ...any) {
-	g.mu.Lock()
-	due := time.Since(g.warned[message]) >= time.Minute
-	if due {
-		g.warned[message] = time.Now()
-	}
-	g.mu.Unlock()
-	if due {
+	if g.warned.Allow(message, time.Minute) {
 		g.log.Warn(message, args...)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -33,14 +34,13 @@ const skipPause = 8 * time.Second
 // [ErrSiteChanged], it keeps the copy, logs why, and continues once the site has restored a current
 // backup or [MirrorInfo.FollowKey] is written.
 func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
-	var warned time.Time
+	var warned throttle.Log
 	for {
 		err := s.At(site).Mirror(ctx, from, to)
 		if !errors.Is(err, ErrSiteChanged) {
 			return err
 		}
-		if time.Since(warned) >= time.Minute {
-			warned = time.Now()
+		if warned.Allow("", time.Minute) {
 			s.dir.host.Logger.Warn("a mirror waits because its source has changed", "error", err)
 		}
 		if !wait.SleepOr(ctx, 5*mirrorRetry, s.dir.ctx.Done()) {
@@ -91,7 +91,7 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 
 	dir := r.client.dir
 	log := dir.host.Logger.With("site", r.Name(), "from", display.Name(from), "to", display.Name(to))
-	var warned time.Time
+	var warned throttle.Log
 	retry := wait.Backoff{First: mirrorRetry, Max: maxFullPause}
 	for {
 		// Each attempt has a leadership of its own, which fences the last one's unanswered writes.
@@ -107,8 +107,7 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 			return context.Cause(r.client.ctx)
 		case slices.ContainsFunc(endsMirror, func(target error) bool { return errors.Is(err, target) }):
 			return err
-		case err != nil && time.Since(warned) >= time.Minute:
-			warned = time.Now()
+		case err != nil && warned.Allow("", time.Minute):
 			log.Warn("a mirror has failed and tries again", "error", err)
 		}
 		if !errors.Is(err, consensus.ErrOverloaded) { // in a full store, each attempt may fetch all keys in vain

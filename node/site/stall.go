@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // logStalls warns once a minute while calls or watches have waited for silentAfter. Without it, one
 // whose context has no deadline would never show the cause.
 func (c *client) logStalls() {
-	var warned time.Time
+	var warned throttle.Log
 	for fine := time.Now(); wait.Sleep(c.ctx, time.Second); {
 		switch why := c.stall(); {
 		case why == nil:
 			fine = time.Now()
-		case time.Since(fine) >= silentAfter && time.Since(warned) >= time.Minute:
-			warned = time.Now()
+		case time.Since(fine) >= silentAfter && warned.Allow("", time.Minute):
 			c.dir.host.Logger.Warn("calls, watches or mirrors are waiting for a site", "site", c.site, "error", why)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -22,12 +23,12 @@ const (
 // health is what the metrics, the log and the reports of a handle share.
 type health struct {
 	relayed atomic.Int64
+	warned  throttle.Log // by message
 
 	mu       sync.Mutex
 	status   Status
 	failure  string
 	failedAt time.Time
-	warned   map[string]time.Time // by message
 }
 
 func (h *health) recentFailure() string {
@@ -49,14 +50,7 @@ func (o *Outbox) problem(message string, err error) {
 
 // warn logs each message at most once a minute.
 func (o *Outbox) warn(message string, err error, args ...any) {
-	h := &o.health
-	h.mu.Lock()
-	due := time.Since(h.warned[message]) >= time.Minute
-	if due {
-		h.warned[message] = time.Now()
-	}
-	h.mu.Unlock()
-	if due {
+	if o.health.warned.Allow(message, time.Minute) {
 		o.log.Warn(message, append(args, "err", errorText(err))...)
 	}
 }

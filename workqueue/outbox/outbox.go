@@ -79,7 +79,6 @@ type Outbox struct {
 func Open(ctx context.Context, h Host, db *sql.DB, name string, cfg Config) (*Outbox, error) {
 	cfg.Table, cfg.Poll = cmp.Or(cfg.Table, "clatter_outbox"), cmp.Or(cfg.Poll, 250*time.Millisecond)
 	o := &Outbox{name: name, cfg: cfg, inserted: wait.NewSignal(), committed: wait.NewSignal()}
-	o.health.warned = map[string]time.Time{}
 	if err := o.open(ctx, h, db); err != nil {
 		return nil, o.failed("open", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -28,7 +29,7 @@ type overdraft struct {
 	mu     sync.Mutex
 	since  time.Time
 	used   int
-	warned time.Time
+	warned throttle.Log
 }
 
 // charge counts the growth of a run's record, and reports whether it is allowed.
@@ -42,16 +43,6 @@ func (o *overdraft) charge(growth int, admitted bool, period time.Duration) bool
 		return false
 	}
 	o.used += max(growth, 0)
-	return true
-}
-
-func (o *overdraft) shouldWarn() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if time.Since(o.warned) < time.Minute {
-		return false
-	}
-	o.warned = time.Now()
 	return true
 }
 
@@ -117,7 +108,7 @@ func (d *driver[T]) overdraw() bool {
 }
 
 func (d *driver[T]) warnFull(err error) {
-	if d.overdraft.shouldWarn() {
+	if d.overdraft.warned.Allow("", time.Minute) {
 		kv.KeeperOf(d.store.keys).Logger().Warn("a saga cannot record a step at a limit, and waits for finished runs to expire; raise the limit to continue now",
 			"saga", d.store.name, "run", d.run.id, "err", display.Error(err))
 	}

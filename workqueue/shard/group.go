@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
@@ -49,16 +50,14 @@ type Group struct {
 
 	worker           atomic.Pointer[worker] // during Run
 	starts, failures atomic.Uint64
-
-	mu     sync.Mutex
-	warned map[string]time.Time // by message
+	warned           throttle.Log // by message
 }
 
 // Open returns the group of that name. It sends nothing, so a [*MismatchError] comes from the first
 // call that reaches the cluster. Its own errors are [consensus.ErrInvalid].
 func Open(h Host, name string, cfg Config) (*Group, error) {
 	escaped := url.PathEscape(name)
-	g := &Group{host: h, name: name, segment: escaped, prefix: Prefix + escaped + "/", cfg: cfg.withDefaults(), warned: map[string]time.Time{}}
+	g := &Group{host: h, name: name, segment: escaped, prefix: Prefix + escaped + "/", cfg: cfg.withDefaults()}
 	if err := session.CheckName("shard group", name); err != nil {
 		return nil, err
 	}
@@ -197,13 +196,7 @@ func (g *Group) confirmAbsent(ctx context.Context, s *state, shard string) error
 
 // warn logs each message at most once in 10 s, because thousands of shards can fail together.
 func (g *Group) warn(msg string, err error, attrs ...slog.Attr) {
-	g.mu.Lock()
-	due := time.Since(g.warned[msg]) >= 10*time.Second
-	if due {
-		g.warned[msg] = time.Now()
-	}
-	g.mu.Unlock()
-	if due {
+	if g.warned.Allow(msg, 10*time.Second) {
 		g.log.LogAttrs(context.Background(), slog.LevelWarn, msg, append(attrs, slog.String("err", display.Text(err.Error())))...)
 	}
 }

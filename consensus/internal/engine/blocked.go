@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -23,8 +24,9 @@ type blocked struct {
 
 // failure is the latest error of one kind.
 type failure struct {
-	err        error
-	at, logged time.Time
+	err    error
+	at     time.Time
+	logged throttle.Log
 }
 
 func (f *failure) current() bool { return f.err != nil && time.Since(f.at) < blockedFor }
@@ -38,11 +40,9 @@ func (b *blocked) note(err error) bool {
 		f = &b.full
 	}
 	f.err, f.at = err, time.Now()
-	if !f.logged.IsZero() && f.at.Sub(f.logged) < time.Minute {
-		return false
-	}
-	f.logged, b.warned = f.at, true
-	return true
+	due := f.logged.Allow("", time.Minute)
+	b.warned = b.warned || due
+	return due
 }
 
 // ended reports, once for each logged failure, that no operation waits any more.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 const (
@@ -19,13 +20,13 @@ const (
 // cache has the locks that a node retains, and the releases that no caller waits for.
 type cache struct {
 	keeper *session.Keeper
+	warned throttle.Log
 
 	mu        sync.Mutex // no method of a session is called under it
 	retained  map[string]*retained
 	releasing map[string][]chan struct{} // by name, in any space; closed when the release has ended
 	backlog   int                        // releases under way
 	flushed   bool
-	warned    time.Time
 }
 
 func newCache(k *session.Keeper) session.LockCache {
@@ -144,13 +145,7 @@ func (c *cache) warn(h *Hold, err error) {
 	if !h.own && Closing(h.sess) {
 		return
 	}
-	c.mu.Lock()
-	due := time.Since(c.warned) >= time.Minute
-	if due {
-		c.warned = time.Now()
-	}
-	c.mu.Unlock()
-	if due {
+	if c.warned.Allow("", time.Minute) {
 		c.keeper.Logger().Warn("lock: a background release is not confirmed, so the lock may stay taken until its session ends",
 			"lock", h.name, "session", h.sess.ID(), "err", err)
 	}

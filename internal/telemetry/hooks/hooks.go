@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 // Config describes the observers of one node.
@@ -42,18 +43,18 @@ type Set struct {
 
 	second atomic.Bool // the cluster has reached version 2
 
-	lost    reporter // ends that no caller waits for
-	changes reporter // of the leader
+	lost    reporter     // ends that no caller waits for
+	changes reporter     // of the leader
+	panics  throttle.Log // by hook
 
 	mu     sync.Mutex // guards what follows
 	leader observe.Leader
-	warned map[string]time.Time // by hook, when its panic was last logged
 }
 
 // New returns the Set of a node. Close ends it.
 func New(cfg Config) *Set {
 	cfg.Hooks, cfg.Logger = slices.Clone(cfg.Hooks), cmp.Or(cfg.Logger, slog.Default())
-	s := &Set{cfg: cfg, leader: observe.Leader{Node: cfg.Node}, warned: map[string]time.Time{}}
+	s := &Set{cfg: cfg, leader: observe.Leader{Node: cfg.Node}}
 	s.Log = cfg.Logger
 	for _, h := range cfg.Hooks {
 		s.locks = s.locks || h.Wait != nil || h.Hold != nil
@@ -111,18 +112,7 @@ func (s *Set) Background(fn func()) { s.lost.add(fn, false) }
 // guard calls a user's function. It logs a panic, at most once a minute for each kind of hook.
 func (s *Set) guard(hook string, fn func()) {
 	defer func() {
-		p := recover()
-		if p == nil {
-			return
-		}
-		s.mu.Lock()
-		last, ever := s.warned[hook]
-		quiet := ever && time.Since(last) < time.Minute
-		if !quiet {
-			s.warned[hook] = time.Now()
-		}
-		s.mu.Unlock()
-		if !quiet {
+		if p := recover(); p != nil && s.panics.Allow(hook, time.Minute) {
 			s.cfg.Logger.Error("a hook panicked", "node", s.cfg.Node, "hook", hook, "panic", display.Text(fmt.Sprint(p)), "stack", string(debug.Stack()))
 		}
 	}()

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/ingress"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 // httpLimits leaves room for a few headers of the largest size, which can take 30 times as much once parsed.
@@ -27,9 +27,9 @@ func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler,
 			}
 		},
 	}
-	var warned atomic.Int64 // the minute of the last warning
+	var warned throttle.Log
 	limited := ingress.Listen(listener, httpLimits, func() {
-		if minute := time.Now().Unix() / 60; warned.Swap(minute) != minute {
+		if warned.Allow("", time.Minute) {
 			log.Warn("the HTTP server closes connections because it has too many, or too many bytes of requests: look for a client that does not close or finish them",
 				"addr", listener.Addr().String(), "max_connections", httpLimits.Conns, "max_request_bytes", httpLimits.Bytes)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -34,7 +35,7 @@ type tenure struct {
 // holdClaim takes the place of beat in a strict cluster. It keeps the gate of the leader open until ctx ends.
 func (a *Archiver) holdClaim(ctx context.Context) {
 	var t tenure
-	var logged time.Time
+	var logged throttle.Log
 	for ctx.Err() == nil {
 		changed, gate, p := a.cfg.Replica.Changed(), a.cfg.Replica.Gate(), a.cfg.Replica.Position()
 		if gate != t.gate {
@@ -55,10 +56,10 @@ func (a *Archiver) holdClaim(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 		case err == nil && t.logged:
-			t.logged, logged = false, time.Time{}
+			t.logged, logged = false, throttle.Log{}
 			a.cfg.Logger.Info("backups: the claim is confirmed, and the cluster serves calls again")
-		case err != nil && time.Since(logged) >= logEvery && !time.Now().Before(t.valid):
-			t.logged, logged = true, time.Now()
+		case err != nil && !time.Now().Before(t.valid) && logged.Allow("", logEvery):
+			t.logged = true
 			a.cfg.Logger.Error("backups: the claim is not confirmed, so the cluster serves no calls until it is, as Backups.Strict demands", "err", display.Error(err))
 		}
 	}

@@ -103,6 +103,6 @@ func (x *Executor) setOnlySlot(h *hang, only bool) bool {
 }
 
 func (x *Executor) logBlocking(j *Job, limit string) {
-	x.blocking.tell(x.env, x.Name, j, "a hung handler blocks its queue: it ignores the end of its ctx; restart this node if it does not return",
+	x.warn("blocking", j, "a hung handler blocks its queue: it ignores the end of its ctx; restart this node if it does not return",
 		"it has not returned within "+x.Options.Lease.String(), "limit", limit)
 }

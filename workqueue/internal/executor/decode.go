@@ -141,7 +141,7 @@ func (x *Executor) Decline(t reflect.Type, j *Job, err error) Outcome {
 		x.renewReader()
 	}
 	text, _ := read(err)
-	x.unread.tell(x.env, x.Name, j, "the payload of a task is not what this program expects: it waits for a worker that can decode it", check.Truncate(text, check.MaxText))
+	x.warn("unread", j, "the payload of a task is not what this program expects: it waits for a worker that can decode it", check.Truncate(text, check.MaxText))
 	// The task does not count how often it was declined, so the delay grows with its age.
 	delay := min(max(time.Since(time.Unix(0, j.Submitted))/4, minDeclineDelay), maxDeclineDelay)
 	return Outcome{

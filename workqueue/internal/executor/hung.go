@@ -155,7 +155,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 		if h.replaced {
 			effect = "another worker takes its place"
 		}
-		x.ignoring.tell(x.env, x.Name, h.job, "a handler ignores the end of its ctx: "+effect, "it has not returned within "+x.Options.Lease.String())
+		x.warn("ignoring", h.job, "a handler ignores the end of its ctx: "+effect, "it has not returned within "+x.Options.Lease.String())
 	}
 	if changed || len(found) > 0 {
 		x.Source.Refill()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
@@ -38,12 +39,20 @@ func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
 		outcome = recorder.Discarded
 	case v.End == Retry || v.cause == recorder.Failed:
 		outcome = recorder.Failed
-		x.failed.tell(x.env, x.Name, j, "an attempt failed, and the task will be retried", v.Err, "retry_in", v.Delay)
+		x.warn("failed", j, "an attempt failed, and the task will be retried", v.Err, "retry_in", v.Delay)
 	case v.cause == recorder.Overloaded:
 		outcome = recorder.Overloaded
-		x.overloaded.tell(x.env, x.Name, j, "a handler was refused at a limit; the task will be retried, and the attempt does not count", v.Err, "retry_in", v.Delay)
+		x.warn("overloaded", j, "a handler was refused at a limit; the task will be retried, and the attempt does not count", v.Err, "retry_in", v.Delay)
 	}
 	x.Metrics.Ended(outcome, 1)
+}
+
+// warn logs what went wrong with a task, at most once in 10 s for each kind: a service that cannot
+// read its payloads has thousands of such tasks a second.
+func (x *Executor) warn(kind string, j *Job, what, why string, attrs ...any) {
+	if others, ok := x.warned.Count(kind, 10*time.Second); ok {
+		x.env.Log.Warn(what, append([]any{"queue", x.Name, "task", j.ID, "attempt", j.Attempt, "err", why, "others since the last line", others}, attrs...)...)
+	}
 }
 
 // LogDeath logs a dead task in the background, so a caller may hold a lock. cause is a fixed text.
@@ -66,6 +75,6 @@ func interrupted(ctx context.Context) bool {
 // the stack, because errors are stored with the task.
 func (x *Executor) Panicked(j *Job, p any) error {
 	err := fmt.Errorf("handler panicked: %v", p)
-	x.panicked.tell(x.env, x.Name, j, "a handler panicked", err.Error(), "panic", p, "stack", string(debug.Stack()))
+	x.warn("panicked", j, "a handler panicked", err.Error(), "panic", p, "stack", string(debug.Stack()))
 	return err
 }
