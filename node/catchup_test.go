@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -64,7 +65,7 @@ func catchUp(b *testing.B, fresh bool) time.Duration {
 	})
 	late := cfgs[2]
 	if fresh {
-		late.Name, late.Dir, late.Listen, late.Expect, late.Logger = "n3", b.TempDir(), addrs(b, 1)[0], 0, slog.New(own)
+		late.Name, late.Dir, late.Listen, late.Expect, late.Logger = "n3", b.TempDir(), proc.FreeAddrs(b, 1)[0], 0, slog.New(own)
 	} else {
 		require.NoError(b, nodes[2].Close())
 		nodes[2] = nil

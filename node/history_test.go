@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testnode/remote"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -131,7 +132,7 @@ const lease = 3 * time.Second // of testnode's queues
 // plant is processes that work at one queue, and what is done to them.
 type plant struct {
 	t      *testing.T
-	all    []*process
+	all    []*remote.Node
 	logs   []string
 	faults []fault
 }
@@ -146,20 +147,20 @@ func newPlant(t *testing.T) *plant {
 }
 
 func (p *plant) work(i int) {
-	require.Equal(p.t, "ok", p.all[i].ask("run q %s", p.logs[i]))
+	require.Equal(p.t, "ok", p.all[i].Ask("run q %s", p.logs[i]))
 }
 
 // kill kills processes at once, and starts them again after a while.
 func (p *plant) kill(down time.Duration, which ...int) {
 	for _, i := range which {
 		f := fault{worker: i, killed: true, from: time.Now().UnixNano()}
-		p.all[i].kill()
+		p.all[i].Kill()
 		f.to = time.Now().UnixNano()
 		p.faults = append(p.faults, f)
 	}
 	time.Sleep(down)
 	for _, i := range which {
-		p.all[i].start(p.t)
+		p.all[i].Start()
 	}
 	for _, i := range which {
 		p.work(i)
@@ -169,10 +170,10 @@ func (p *plant) kill(down time.Duration, which ...int) {
 // stop lets a process stand still.
 func (p *plant) stop(i int, d time.Duration) {
 	f := fault{worker: i, from: time.Now().UnixNano()}
-	p.all[i].signal(p.t, syscall.SIGSTOP)
+	p.all[i].Signal(syscall.SIGSTOP)
 	time.Sleep(d)
 	f.to = time.Now().UnixNano()
-	p.all[i].signal(p.t, syscall.SIGCONT)
+	p.all[i].Signal(syscall.SIGCONT)
 	p.faults = append(p.faults, f)
 }
 
@@ -181,7 +182,7 @@ func (p *plant) leader() int {
 	for {
 		for _, o := range p.all {
 			for i := range p.all {
-				if o.ask("health") == "ok "+p.all[i].args[0] {
+				if o.Ask("health") == "ok "+p.all[i].Name {
 					return i
 				}
 			}
@@ -202,7 +203,7 @@ func (p *plant) load(ctx context.Context) (sure []string, maybe int) {
 				if rand.IntN(20) == 0 {
 					takes = rand.N(2 * lease)
 				}
-				answer := o.ask("submit q %v", takes)
+				answer := o.Ask("submit q %v", takes)
 				mu.Lock()
 				if id, ok := strings.CutPrefix(answer, "ok "); ok {
 					sure = append(sure, id)
@@ -241,7 +242,7 @@ func (p *plant) hit(round int) {
 func (p *plant) settled() (done int) {
 	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		var left, failed int
-		answer := p.all[0].ask("ended q")
+		answer := p.all[0].Ask("ended q")
 		if _, err := fmt.Sscanf(answer, "ok %d %d %d", &left, &done, &failed); err == nil && left == 0 {
 			require.Zero(p.t, failed)
 			return done
@@ -295,7 +296,7 @@ func TestTasksOfProcessesThatDieOrStandStillCountOnce(t *testing.T) {
 		if len(claims) > 1 {
 			again++
 			last := claims[len(claims)-1]
-			require.Equal(t, fmt.Sprint("ok done ", last.claim), p.all[0].ask("result q %s", id), "somebody began after it was done")
+			require.Equal(t, fmt.Sprint("ok done ", last.claim), p.all[0].Ask("result q %s", id), "somebody began after it was done")
 		}
 	}
 	t.Logf("%d faults, %d tasks and %d unknown, %d began again, %d handlers were told to stop", len(p.faults), len(sure), maybe, again, cut)
@@ -308,7 +309,7 @@ func TestAWorkerThatStoodStillIsToldAndItsWordDoesNotCount(t *testing.T) {
 	lost := p.leader() // a worker that leads has more to catch up with
 	heir := (lost + 1) % 3
 	p.work(lost)
-	id := strings.TrimPrefix(p.all[lost].ask("submit q 1h"), "ok ")
+	id := strings.TrimPrefix(p.all[lost].Ask("submit q 1h"), "ok ")
 	noted := func(worker int, until func(attempt) bool) attempt {
 		for {
 			if all := attempts(t, worker, p.logs[worker]); len(all) > 0 && until(all[0]) {
@@ -318,15 +319,15 @@ func TestAWorkerThatStoodStillIsToldAndItsWordDoesNotCount(t *testing.T) {
 		}
 	}
 	noted(lost, func(attempt) bool { return true })
-	p.all[lost].signal(t, syscall.SIGSTOP)
+	p.all[lost].Signal(syscall.SIGSTOP)
 	p.work(heir)
-	result := p.all[heir].ask("result q %s", id)
-	p.all[lost].signal(t, syscall.SIGCONT)
+	result := p.all[heir].Ask("result q %s", id)
+	p.all[lost].Signal(syscall.SIGCONT)
 	first := noted(lost, func(a attempt) bool { return a.end != 0 })
 	second := noted(heir, func(a attempt) bool { return a.end != 0 })
 	require.Contains(t, first.cause, "session")
 	require.Greater(t, second.claim, first.claim)
 	require.Equal(t, fmt.Sprint("ok done ", second.claim), result)
-	require.Equal(t, result, p.all[lost].ask("result q %s", id))
-	require.Equal(t, "ok 0 1 0", p.all[lost].ask("ended q"))
+	require.Equal(t, result, p.all[lost].Ask("result q %s", id))
+	require.Equal(t, "ok 0 1 0", p.all[lost].Ask("ended q"))
 }

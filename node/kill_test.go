@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testnode/remote"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -55,7 +56,7 @@ func (b *balance) settle(t *testing.T, what string, got int64) {
 // books are what the processes were told, and what they answered.
 type books struct {
 	t   *testing.T
-	all []*process
+	all []*remote.Node
 
 	registers   [][slots]register // of each writer
 	added, sent balance
@@ -90,21 +91,21 @@ func (l *books) load() {
 			l.repeat(func(k int64) string {
 				r := &mine[k%slots]
 				r.tried.Store(k)
-				answer := p.ask("put %d/%d/%d %d", i, w, k%slots, k)
+				answer := p.Ask("put %d/%d/%d %d", i, w, k%slots, k)
 				if answer == "ok" {
 					r.acked.Store(k)
 				}
 				return answer
 			})
 		}
-		l.repeat(func(int64) string { return l.added.note(p.ask("add c")) })
-		l.repeat(func(int64) string { return l.sent.note(p.ask("submit q")) })
+		l.repeat(func(int64) string { return l.added.note(p.Ask("add c")) })
+		l.repeat(func(int64) string { return l.sent.note(p.Ask("submit q")) })
 		l.repeat(func(int64) string {
 			before := l.token.Load()
-			answer := p.ask("lock m")
+			answer := p.Ask("lock m")
 			if strings.HasPrefix(answer, "ok") {
 				l.granted(before, answer)
-				p.ask("unlock")
+				p.Ask("unlock")
 			}
 			return answer
 		})
@@ -116,15 +117,15 @@ func (l *books) load() {
 }
 
 // nurse looks after a process: that its log is intact after a kill is promised, too.
-func (l *books) nurse(p *process) {
+func (l *books) nurse(p *remote.Node) {
 	for {
 		select {
 		case <-l.stop.Done():
 			return
 		case <-time.After(100 * time.Millisecond):
 		}
-		if answer := p.ask("health"); strings.HasPrefix(answer, "fail ") {
-			l.t.Errorf("%s has ended its replica: %s", p.args[0], answer)
+		if answer := p.Ask("health"); strings.HasPrefix(answer, "fail ") {
+			l.t.Errorf("%s has ended its replica: %s", p.Name, answer)
 			return
 		}
 	}
@@ -148,10 +149,10 @@ func (l *books) granted(before uint64, answer string) {
 }
 
 // read judges a linearizable read (P1, W1).
-func (l *books) read(p *process, writer, slot int) string {
+func (l *books) read(p *remote.Node, writer, slot int) string {
 	r := &l.registers[writer][slot]
 	least := r.acked.Load()
-	answer := p.ask("get %d/%d/%d", writer/writers, writer%writers, slot)
+	answer := p.Ask("get %d/%d/%d", writer/writers, writer%writers, slot)
 	if value, ok := strings.CutPrefix(answer, "ok"); ok {
 		l.reads.Add(1)
 		got, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64) // none is 0
@@ -181,7 +182,7 @@ func TestProcessesThatAreKilledLoseNothingAcknowledged(t *testing.T) {
 	l := &books{t: t, all: processes(t, 3), registers: make([][slots]register, 3*writers), stop: ctx}
 	t.Cleanup(l.wg.Wait) // before the processes are killed: the context of a test ends first
 	for _, p := range l.all {
-		require.Equal(t, "ok", p.ask("put warm up"))
+		require.Equal(t, "ok", p.Ask("put warm up"))
 	}
 	l.load()
 	began, rounds, together := time.Now(), 0, [4]int{}
@@ -193,14 +194,14 @@ func TestProcessesThatAreKilledLoseNothingAcknowledged(t *testing.T) {
 		victims := rng.Perm(3)[:min(1+rng.IntN(3), *kills-killed)]
 		var wg sync.WaitGroup
 		for _, i := range victims {
-			wg.Go(l.all[i].kill)
+			wg.Go(l.all[i].Kill)
 		}
 		wg.Wait()
 		killed += len(victims)
 		together[len(victims)]++
 		time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond)
 		for _, i := range victims {
-			l.all[i].start(t)
+			l.all[i].Start()
 		}
 	}
 	cancel()
@@ -216,8 +217,8 @@ func TestProcessesThatAreKilledLoseNothingAcknowledged(t *testing.T) {
 func (l *books) settled() {
 	var wg sync.WaitGroup
 	for i, p := range l.all {
-		l.added.settle(l.t, "addition", int64(token(l.t, p.ask("counter c"))))
-		l.sent.settle(l.t, "task", int64(token(l.t, p.ask("tasks q"))))
+		l.added.settle(l.t, "addition", int64(token(l.t, p.Ask("counter c"))))
+		l.sent.settle(l.t, "task", int64(token(l.t, p.Ask("tasks q"))))
 		for w := range l.registers {
 			wg.Go(func() {
 				for s := i; s < slots; s += len(l.all) {
@@ -247,18 +248,18 @@ func killWorkers(b *testing.B, leads bool) {
 		lost, heir := all[round%3], all[(round+1)%3]
 		queue := fmt.Sprint("q", round)
 		held := make(chan string, 1)
-		go func() { held <- lost.ask("work %s", queue) }()
-		require.Contains(b, heir.ask("submit %s", queue), "ok")
-		if leader := <-held; (leader == "ok "+lost.args[0]) != leads {
+		go func() { held <- lost.Ask("work %s", queue) }()
+		require.Contains(b, heir.Ask("submit %s", queue), "ok")
+		if leader := <-held; (leader == "ok "+lost.Name) != leads {
 			continue
 		}
 		next := make(chan string, 1)
-		go func() { next <- heir.ask("work %s", queue) }()
+		go func() { next <- heir.Ask("work %s", queue) }()
 		began := time.Now()
-		lost.kill()
+		lost.Kill()
 		require.Contains(b, <-next, "ok")
 		took = append(took, time.Since(began))
-		lost.start(b)
+		lost.Start()
 	}
 	took.report(b, "redelivered")
 }

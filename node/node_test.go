@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/netns"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
@@ -31,20 +31,6 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// addrs returns n free loopback addresses. Their ports lie below those that the kernel
-// gives to whoever asks for any: a process that was killed finds its own free again.
-func addrs(t testing.TB, n int) (all []string) {
-	for len(all) < n {
-		c, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", 10_000+rand.IntN(20_000)))
-		if err != nil {
-			continue // in use
-		}
-		defer c.Close() // when all are chosen, so that none comes twice
-		all = append(all, c.LocalAddr().String())
-	}
-	return all
-}
-
 // real starts n nodes on real sockets and real files and waits until they are ready.
 func real(t testing.TB, n int, tune func(i int, c *node.Config)) (nodes []*node.Node, cfgs []node.Config) {
 	return realIn(t, seam.Env{}, n, tune)
@@ -52,7 +38,7 @@ func real(t testing.TB, n int, tune func(i int, c *node.Config)) (nodes []*node.
 
 // realIn is real with a seam.
 func realIn(t testing.TB, env seam.Env, n int, tune func(i int, c *node.Config)) (nodes []*node.Node, cfgs []node.Config) {
-	at := addrs(t, n)
+	at := proc.FreeAddrs(t, n)
 	nodes = make([]*node.Node, n)
 	t.TempDir() // from here on the directories are removed after what follows, and not under living nodes
 	t.Cleanup(func() {
@@ -258,7 +244,7 @@ func TestNodesOnOneNetworkNeedNoAddresses(t *testing.T) {
 
 func TestANodeThatLeavesAtOnceBlamesNoStartBefore(t *testing.T) {
 	var log logtest.Buffer
-	at := addrs(t, 3)
+	at := proc.FreeAddrs(t, 3)
 	n, err := node.Start(t.Context(), node.Config{Name: "first", Listen: at[0], Join: at, Expect: 3, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	require.NoError(t, err)
 	require.NoError(t, n.Leave(t.Context()))

@@ -1,7 +1,7 @@
 package doccheck
 
 import (
-	"net"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 const gettingStarted = "docs/getting-started.md"
@@ -25,12 +27,9 @@ func followGettingStarted(t *testing.T, binary string, p program) {
 	var commands [][]string
 	var shown []string
 	addrs := map[string]string{}
-	var reserved []net.PacketConn
 	freeAddr := func(addr string) string {
 		if addrs[addr] == "" {
-			conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-			require.NoError(t, err)
-			reserved, addrs[addr] = append(reserved, conn), conn.LocalAddr().String()
+			addrs[addr] = proc.FreeAddrs(t, 1)[0]
 		}
 		return addrs[addr]
 	}
@@ -43,45 +42,42 @@ func followGettingStarted(t *testing.T, binary string, p program) {
 			}
 		}
 	}
-	for _, conn := range reserved {
-		require.NoError(t, conn.Close())
-	}
 	require.Len(t, commands, 3)
 
 	dir := t.TempDir()
-	var procs []*process
+	var procs []*proc.Process
 	for _, args := range commands {
 		procs = append(procs, start(t, binary, p, dir, args...))
 	}
-	counting := func(p *process) bool { return len(p.numbersAfter("count")) > 0 }
+	counting := func(p *proc.Process) bool { return len(numbersAfter(p, "count")) > 0 }
 	await(t, "a leader", func() bool { return slices.ContainsFunc(procs, counting) })
 	await(t, "three ready nodes", func() bool {
-		return !slices.ContainsFunc(procs, func(p *process) bool { return p.stdout.String() == "" })
+		return !slices.ContainsFunc(procs, func(p *proc.Process) bool { return p.Stdout.String() == "" })
 	})
 	i := slices.IndexFunc(procs, counting)
 	killed := procs[i]
-	require.NoError(t, killed.cmd.Process.Kill())
-	require.Error(t, killed.cmd.Wait())
+	require.NoError(t, killed.Signal(os.Kill))
+	require.Error(t, killed.Wait())
 	procs = slices.Delete(procs, i, i+1)
 
 	await(t, "the next leader", func() bool { return slices.ContainsFunc(procs, counting) })
 	next := procs[slices.IndexFunc(procs, counting)]
-	require.Greater(t, slices.Max(next.numbersAfter("epoch")), killed.numbersAfter("epoch")[0])
-	require.Greater(t, slices.Max(next.numbersAfter("count")), killed.numbersAfter("count")[0])
+	require.Greater(t, slices.Max(numbersAfter(next, "epoch")), numbersAfter(killed, "epoch")[0])
+	require.Greater(t, slices.Max(numbersAfter(next, "count")), numbersAfter(killed, "count")[0])
 
 	restarted := start(t, binary, p, dir, commands[i]...)
-	await(t, "the restarted node", func() bool { return strings.Contains(restarted.stdout.String(), "ready") })
-	restarted.interrupt(t)
+	await(t, "the restarted node", func() bool { return restarted.Stdout.Count("ready") > 0 })
+	require.NoError(t, restarted.Stop(os.Interrupt))
 
-	printed := nameOrNumber.ReplaceAllString(killed.stdout.String()+next.stdout.String()+restarted.stdout.String(), "_")
+	printed := nameOrNumber.ReplaceAllString(killed.Stdout.String()+next.Stdout.String()+restarted.Stdout.String(), "_")
 	for _, line := range shown {
 		require.Contains(t, printed, nameOrNumber.ReplaceAllString(line, "_"))
 	}
 }
 
 // numbersAfter returns the numbers that the process has printed after the word.
-func (p *process) numbersAfter(word string) (numbers []int) {
-	fields := strings.Fields(p.stdout.String())
+func numbersAfter(p *proc.Process, word string) (numbers []int) {
+	fields := strings.Fields(p.Stdout.String())
 	for i := 1; i < len(fields); i++ {
 		if n, err := strconv.Atoi(fields[i]); err == nil && fields[i-1] == word {
 			numbers = append(numbers, n)

@@ -1,70 +1,25 @@
 package doccheck
 
 import (
-	"bytes"
-	"context"
-	"os"
 	"os/exec"
 	"runtime"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
-// A process is a running program from a page.
-type process struct {
-	cmd            *exec.Cmd
-	stdout, stderr output
-}
-
-// output is a buffer that can be read while a process writes to it.
-type output struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.buf.Write(b)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.buf.String()
-}
-
-func start(t *testing.T, binary string, p program, dir string, args ...string) *process {
+// start runs a program from a page.
+func start(t *testing.T, binary string, p program, dir string, args ...string) *proc.Process {
 	if p.interrupt && runtime.GOOS == "windows" {
 		t.Skip("Windows cannot send an interrupt to a process")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	proc := &process{cmd: exec.CommandContext(ctx, binary, args...)}
-	proc.cmd.Dir, proc.cmd.Stdout, proc.cmd.Stderr = dir, &proc.stdout, &proc.stderr
-	proc.cmd.Env = append(proc.cmd.Environ(), "DOCCHECK_PROGRAM="+p.pkg)
-	t.Cleanup(func() {
-		cancel()
-		_ = proc.cmd.Wait() // the process was killed, or has been waited for
-		if t.Failed() {
-			t.Logf("%s %v\nstdout:\n%s\nstderr:\n%s", p.pkg, args, &proc.stdout, &proc.stderr)
-		}
-	})
-	require.NoError(t, proc.cmd.Start())
-	return proc
-}
-
-func (p *process) wait(t *testing.T) {
-	t.Helper()
-	require.NoError(t, p.cmd.Wait())
-}
-
-func (p *process) interrupt(t *testing.T) {
-	t.Helper()
-	require.NoError(t, p.cmd.Process.Signal(os.Interrupt))
-	p.wait(t)
+	cmd := exec.Command(binary, args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "DOCCHECK_PROGRAM="+p.pkg)
+	return proc.Start(t, cmd)
 }
 
 func await(t *testing.T, what string, done func() bool) {

@@ -118,15 +118,15 @@ func build(t *testing.T, m *module) (binary string, exports map[string]string) {
 }
 
 func checkOutput(t *testing.T, binary string, p program) {
-	proc := start(t, binary, p, t.TempDir())
+	running := start(t, binary, p, t.TempDir())
 	if !p.interrupt {
-		proc.wait(t)
-		require.Equal(t, p.output, proc.stdout.String(), "%s: the program's output", p.page)
+		require.NoError(t, running.Wait())
+		require.Equal(t, p.output, running.Stdout.String(), "%s: the program's output", p.page)
 		return
 	}
 	lines := strings.Count(p.output, "\n")
-	await(t, "the program's output", func() bool { return strings.Count(proc.stdout.String(), "\n") >= lines })
-	proc.interrupt(t)
-	got := strings.SplitAfter(proc.stdout.String(), "\n")[:lines]
+	await(t, "the program's output", func() bool { return strings.Count(running.Stdout.String(), "\n") >= lines })
+	require.NoError(t, running.Stop(os.Interrupt))
+	got := strings.SplitAfter(running.Stdout.String(), "\n")[:lines]
 	require.Equal(t, p.output, strings.Join(got, ""), "%s: the start of the program's output", p.page)
 }

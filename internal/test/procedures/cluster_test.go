@@ -1,30 +1,35 @@
 //go:build procedures && linux
 
+// Package procedures carries out the procedures of docs/operations.md on real processes:
+//
+//	go test -tags procedures -timeout 15m ./internal/test/procedures
+//
+// Each node is a testnode process, listens on loopback and keeps real files. The
+// tests use the default timings and mostly wait, so they are not part of go test ./...
 package procedures
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
+	"github.com/clatter-go/clatter/internal/test/kit/testnode/remote"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -33,11 +38,24 @@ const (
 	newSecret = "the secret that a test cluster changes to"
 )
 
+var testnode string // the program
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "procedures")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	if testnode, err = proc.Build(dir, remote.Package); err != nil {
+		log.Panic(err)
+	}
+	m.Run()
+}
+
 // cluster is a set of processes in a /24 of the loopback network that is chosen at random,
 // so that a restarted node finds its port free.
 type cluster struct {
 	t      *testing.T
-	root   string
 	prefix string
 	seeds  []string
 
@@ -47,15 +65,14 @@ type cluster struct {
 
 // member is one node, running or not.
 type member struct {
-	settings
+	*remote.Node
 	c    *cluster
-	cmd  *exec.Cmd // nil unless it runs
 	http string
 }
 
 func newCluster(t *testing.T) *cluster {
 	t.Parallel()
-	return &cluster{t: t, root: t.TempDir(), prefix: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))}
+	return &cluster{t: t, prefix: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))}
 }
 
 // addr returns the address of a node whose name is one letter.
@@ -63,18 +80,11 @@ func (c *cluster) addr(name string) string { return fmt.Sprintf("%s%d:7946", c.p
 
 // member configures a node that only joins. It does not start it.
 func (c *cluster) member(name string) *member {
-	m := &member{c: c, settings: settings{
+	m := &member{c: c, Node: remote.New(c.t, testnode, remote.Settings{
 		Name: name, Dir: c.t.TempDir(), Listen: c.addr(name), Join: c.seeds, SecretFile: filepath.Join(c.t.TempDir(), "secret"),
-	}}
+		Timeout: 30 * time.Second,
+	})}
 	m.secrets(oldSecret)
-	c.t.Cleanup(func() {
-		if m.cmd != nil {
-			m.kill()
-		}
-		if log, err := os.ReadFile(m.logFile()); err == nil && c.t.Failed() {
-			c.t.Logf("log of %s:\n%s", name, log)
-		}
-	})
 	return m
 }
 
@@ -130,7 +140,7 @@ func (c *cluster) load() (check func()) {
 		close(stop)
 		wg.Wait()
 		require.Positive(c.t, calls)
-		require.Equal(c.t, calls, c.serving[0].number("count", "load"))
+		require.Equal(c.t, calls, c.serving[0].number("counter", "load"))
 	}
 }
 
@@ -168,13 +178,13 @@ func (c *cluster) awaitVoters(names ...string) {
 	})
 }
 
-// stopTogether sends all members the signal at once, and requires each to exit without an error.
-func (c *cluster) stopTogether(signal syscall.Signal, members ...*member) {
+// stopTogether sends all members "leave" or "decommission" at once, and requires each to exit without an error.
+func (c *cluster) stopTogether(command string, members ...*member) {
 	c.t.Helper()
 	errs := make([]error, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		wg.Go(func() { errs[i] = m.stop(signal) })
+		wg.Go(func() { errs[i] = m.stop(command) })
 	}
 	wg.Wait()
 	require.NoError(c.t, errors.Join(errs...))
@@ -191,31 +201,13 @@ func (c *cluster) roll(members []*member, change func(*member)) {
 	}
 }
 
-func (m *member) logFile() string { return filepath.Join(m.c.root, m.Name+".log") }
-
 func (m *member) secrets(lines ...string) {
 	require.NoError(m.c.t, os.WriteFile(m.SecretFile, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 }
 
 func (m *member) start() {
-	t := m.c.t
-	text, err := json.Marshal(m.settings)
-	require.NoError(t, err)
-	self, err := os.Executable()
-	require.NoError(t, err)
-	log, err := os.OpenFile(m.logFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	require.NoError(t, err)
-	cmd := exec.Command(self)
-	cmd.Env = append(os.Environ(), settingsEnv+"="+string(text))
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also when the test times out
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, errors.Join(cmd.Start(), log.Close()))
-	m.cmd = cmd
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err, "%s did not start", m.Name)
-	m.http = "http://" + strings.TrimSpace(line)
+	m.Start()
+	m.http = m.must("serve")
 }
 
 // ready waits for /readyz and then lets the load use the node.
@@ -240,16 +232,24 @@ func (m *member) awaitUnready(text string) {
 	})
 }
 
-func (m *member) leave() { require.NoError(m.c.t, m.stop(syscall.SIGTERM), "Leave of %s", m.Name) }
-func (m *member) kill()  { require.Error(m.c.t, m.stop(syscall.SIGKILL)) }
+func (m *member) leave() { require.NoError(m.c.t, m.stop("leave")) }
 
-func (m *member) stop(signal syscall.Signal) error {
+func (m *member) kill() {
+	m.withdraw()
+	m.Kill()
+}
+
+func (m *member) stop(command string) error {
+	m.withdraw()
+	_, err := m.do(command)
+	return errors.Join(err, m.Exit())
+}
+
+// withdraw keeps the load away from the node.
+func (m *member) withdraw() {
 	m.c.mu.Lock()
+	defer m.c.mu.Unlock()
 	m.c.serving = slices.DeleteFunc(m.c.serving, func(o *member) bool { return o == m })
-	m.c.mu.Unlock()
-	cmd := m.cmd
-	m.cmd = nil
-	return errors.Join(cmd.Process.Signal(signal), cmd.Wait())
 }
 
 func (m *member) get(path string) (string, error) {
@@ -267,22 +267,35 @@ func (m *member) get(path string) (string, error) {
 	return string(body), nil
 }
 
-func (m *member) do(op, arg string) (string, error) {
-	return m.get("/do/" + op + "/" + url.PathEscape(arg))
+// do sends a command of testnode, and returns the value in its answer.
+func (m *member) do(words ...string) (string, error) {
+	answer := m.Ask("%s", strings.Join(words, " "))
+	if result, value, _ := strings.Cut(answer, " "); result == "ok" {
+		return value, nil
+	}
+	return "", fmt.Errorf("%v on %s: %s", words, m.Name, answer)
 }
 
-func (m *member) must(op, arg string) string {
+func (m *member) must(words ...string) string {
 	m.c.t.Helper()
-	answer, err := m.do(op, arg)
+	answer, err := m.do(words...)
 	require.NoError(m.c.t, err)
 	return answer
 }
 
-func (m *member) number(op, arg string) int64 {
+func (m *member) number(words ...string) int64 {
 	m.c.t.Helper()
-	v, err := strconv.ParseInt(m.must(op, arg), 10, 64)
+	v, err := strconv.ParseInt(m.must(words...), 10, 64)
 	require.NoError(m.c.t, err)
 	return v
+}
+
+// token takes and releases a lock, and returns its token.
+func (m *member) token(lock string) int64 {
+	m.c.t.Helper()
+	token := m.number("lock", lock)
+	m.must("unlock")
+	return token
 }
 
 func (m *member) status() node.Status {

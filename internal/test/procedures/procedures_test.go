@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +31,7 @@ func TestRollingRestartFailsNoCall(t *testing.T) {
 func TestFullRestartAtNewAddressesKeepsTheData(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
-	all[0].must("put", "key")
+	all[0].must("put", "key", "value")
 	for _, m := range all {
 		m.leave()
 	}
@@ -44,19 +42,19 @@ func TestFullRestartAtNewAddressesKeepsTheData(t *testing.T) {
 	}
 	for _, m := range all {
 		m.ready()
-		require.EqualValues(t, 1, m.number("has", "key"))
+		require.Equal(t, "value", m.must("get", "key"))
 	}
 }
 
 func TestAMajorityResumesAfterAllNodesLeftAtOnce(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
-	all[0].must("put", "key")
-	c.stopTogether(syscall.SIGTERM, all...)
+	all[0].must("put", "key", "value")
+	c.stopTogether("leave", all...)
 	all[0].start()
 	all[2].start()
 	all[2].ready()
-	require.EqualValues(t, 1, all[2].number("has", "key"))
+	require.Equal(t, "value", all[2].must("get", "key"))
 }
 
 func TestScalingToFiveVotersAndBackFailsNoCall(t *testing.T) {
@@ -85,7 +83,7 @@ func TestScalingInByAllVotersAndStandbysAtOnceFailsNoCall(t *testing.T) {
 		c.join(name)
 	}
 	defer c.load()()
-	c.stopTogether(syscall.SIGTERM, old...)
+	c.stopTogether("leave", old...)
 	c.awaitVoters("f", "g", "h")
 }
 
@@ -93,7 +91,7 @@ func TestDecommissioningDownToOneNodeFailsNoCall(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
 	defer c.load()()
-	c.stopTogether(syscall.SIGUSR1, all[:2]...)
+	c.stopTogether("decommission", all[:2]...)
 	c.awaitVoters("c")
 
 	for _, m := range all[:2] { // on their old directories
@@ -145,7 +143,7 @@ func TestAVoterWithAnEmptiedDirectoryVotesAgain(t *testing.T) {
 func TestABackupRestoresIntoTheSameClusterAndANewOne(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
-	all[0].must("put", "before")
+	all[0].must("put", "before", "value")
 	file := filepath.Join(t.TempDir(), "backup")
 
 	// The backup is taken by a temporary client node, as an operator's tool would.
@@ -156,15 +154,15 @@ func TestABackupRestoresIntoTheSameClusterAndANewOne(t *testing.T) {
 	tool.must("backup", file)
 	tool.leave()
 
-	all[0].must("put", "after")
-	token := all[0].number("token", "lock")
+	all[0].must("put", "after", "value")
+	token := all[0].token("lock")
 	restored := func(members []*member) {
 		members[1].must("restore", file)
 		for _, m := range members {
-			require.EqualValues(t, 1, m.number("has", "before"))
-			require.EqualValues(t, 0, m.number("has", "after"))
+			require.Equal(t, "value", m.must("get", "before"))
+			require.Empty(t, m.must("get", "after"))
 		}
-		require.Greater(t, members[0].number("token", "lock"), token)
+		require.Greater(t, members[0].token("lock"), token)
 	}
 	restored(all)
 	for _, m := range all {
@@ -177,9 +175,9 @@ func TestRecoveryFromTheLastDirectory(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
 	survivor := all[2]
-	survivor.must("put", "key")
-	require.EqualValues(t, 1, survivor.number("has", "key")) // the survivor has applied the write
-	token := survivor.number("token", "lock")
+	survivor.must("put", "key", "value")
+	require.Equal(t, "value", survivor.must("get", "key")) // the survivor has applied the write
+	token := survivor.token("lock")
 	all[0].kill()
 	all[1].kill()
 	survivor.awaitUnready("no quorum")
@@ -195,8 +193,8 @@ func TestRecoveryFromTheLastDirectory(t *testing.T) {
 
 	fresh := c.bootstrap("a", "b", "c")
 	fresh[0].must("restore", file)
-	require.EqualValues(t, 1, fresh[1].number("has", "key"))
-	require.Greater(t, fresh[1].number("token", "lock"), token)
+	require.Equal(t, "value", fresh[1].must("get", "key"))
+	require.Greater(t, fresh[1].token("lock"), token)
 }
 
 func TestSecretRotationFailsNoCallAndShutsOutTheOldSecret(t *testing.T) {
@@ -211,11 +209,10 @@ func TestSecretRotationFailsNoCallAndShutsOutTheOldSecret(t *testing.T) {
 		for _, m := range all {
 			m.secrets(lines...)
 			c.await(func() error {
-				log, err := os.ReadFile(m.logFile())
-				if err == nil && strings.Count(string(log), "the secret file was reloaded") <= round {
-					err = fmt.Errorf("%s has not reloaded its secrets in round %d", m.Name, round+1)
+				if m.Log.Count("the secret file was reloaded") <= round {
+					return fmt.Errorf("%s has not reloaded its secrets in round %d", m.Name, round+1)
 				}
-				return err
+				return nil
 			})
 		}
 	}

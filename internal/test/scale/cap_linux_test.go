@@ -25,6 +25,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
@@ -77,21 +78,21 @@ func startCapped(t *testing.T, n int, limit int64) (context.Context, *node.Node)
 		// Each thread of a build with cgo maps a stack of this size, which RLIMIT_DATA would count in full.
 		child := exec.Command("sh", "-c", `ulimit -s 512; exec "$@"`, "sh", os.Args[0], "-test.run=^TestCappedVoter$", "-test.v", "-capped-voter="+strings.Join(args, "\n"))
 		child.Env = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", goMemLimit(limit)), "GOMAXPROCS=2")
-		var out bytes.Buffer
+		var out proc.Output
 		child.Stdout, child.Stderr = &out, &out
 		stdin, err := child.StdinPipe()
 		require.NoError(t, err)
-		require.NoError(t, child.Start())
+		p := proc.Start(t, child)
 		exited := make(chan error, 1)
 		go func() {
-			err := child.Wait()
+			<-p.Done()
 			cancel(fmt.Errorf("voter %d has exited", i))
-			exited <- err
+			exited <- p.Wait()
 		}()
 		t.Cleanup(func() {
 			_ = stdin.Close()
 			require.NoError(t, <-exited, "%.500s", &out)
-			t.Logf("voter %d, cap %.0f MiB: %s", i, mib(memoryCap(limit)), regexp.MustCompile(`live heap.*`).Find(out.Bytes()))
+			t.Logf("voter %d, cap %.0f MiB: %s", i, mib(memoryCap(limit)), regexp.MustCompile(`live heap.*`).FindString(out.String()))
 		})
 	}
 	t.Cleanup(func() { cancel(nil) })

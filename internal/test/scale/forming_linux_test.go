@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
 )
@@ -57,7 +58,7 @@ type disklessFleet struct {
 	b           *testing.B
 	store, logs string
 	addrs       []string
-	children    [voters]*exec.Cmd
+	children    [voters]*proc.Process
 }
 
 func (f *disklessFleet) start(which ...int) {
@@ -70,9 +71,9 @@ func (f *disklessFleet) start(which ...int) {
 		child.Stdout, child.Stderr = log, log
 		_, err = child.StdinPipe() // closed when this process ends
 		require.NoError(f.b, err)
-		require.NoError(f.b, child.Start())
+		f.children[i], err = proc.Launch(child)
+		require.NoError(f.b, err)
 		require.NoError(f.b, log.Close())
-		f.children[i] = child
 	}
 	for _, i := range which {
 		f.await("the node is ready", func() bool { return strings.Contains(f.log(i), "the node is ready") })
@@ -82,8 +83,7 @@ func (f *disklessFleet) start(which ...int) {
 func (f *disklessFleet) kill(which ...int) {
 	for _, i := range which {
 		if child := f.children[i]; child != nil {
-			_ = child.Process.Kill()
-			_ = child.Wait() // reports the signal
+			child.Kill()
 			f.children[i] = nil
 		}
 	}
@@ -127,7 +127,7 @@ func (f *disklessFleet) requireKeys(keys, size int) {
 func (f *disklessFleet) report(phase string) {
 	var peak float64
 	for _, child := range f.children {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", child.Process.Pid))
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", child.Cmd.Process.Pid))
 		require.NoError(f.b, err)
 		kib, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
 		require.NoError(f.b, err)
@@ -193,12 +193,12 @@ func BenchmarkPeakMemory(b *testing.B) {
 			f.requireKeys(keys, size)
 
 			f.withClient(func(ctx context.Context, client *node.Node) {
-				require.NoError(b, f.children[1].Process.Signal(syscall.SIGSTOP))
+				require.NoError(b, f.children[1].Cmd.Process.Signal(syscall.SIGSTOP))
 				require.NoError(b, putRandom(ctx, client, keys/20, size))
 			})
 			f.awaitBackups()
 			f.kill(0, 2)
-			require.NoError(b, f.children[1].Process.Signal(syscall.SIGCONT))
+			require.NoError(b, f.children[1].Cmd.Process.Signal(syscall.SIGCONT))
 			f.start(0, 2)
 			f.awaitBackups()
 			require.Regexp(b, `from=\S+\.backup`, f.log(0)+f.log(1)+f.log(2))

@@ -58,8 +58,8 @@ func TestASurvivorIsSavedWithoutAQuorum(t *testing.T) {
 	c.ok(t, "kv", "put", "color", "red")
 	c.changeVoter(t, "transfer", c.agents[0].Name)
 	c.ok(t, "kv", "get", "color") // the survivor has applied the write
-	c.agents[1].kill()
-	c.agents[2].kill()
+	c.agents[1].Kill()
+	c.agents[2].Kill()
 	c.ok(t, "backup", "save", "--stale", path)
 	var info node.BackupInfo
 	shell{}.json(t, &info, "backup", "inspect", path)

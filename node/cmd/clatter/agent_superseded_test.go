@@ -20,14 +20,14 @@ func TestTheYoungerOfTwoAgentsThatBootstrappedAloneExits(t *testing.T) {
 		a := &agents[i]
 		a.process = sh.start(t, "agent", "-o=json", "--name=n", "--listen=127.0.0.1:0", "--expect=1", "--found-alone", "--join=file://"+seeds)
 		a.await(t, "the node is ready")
-		require.NoError(t, json.Unmarshal([]byte(a.stdout.String()), a))
+		require.NoError(t, json.Unmarshal([]byte(a.Stdout.String()), a))
 	}
 	require.NoError(t, os.WriteFile(seeds, []byte(agents[0].Addr+"\n"+agents[1].Addr+"\n"), 0o600))
 
 	ended := agents[1].wait(t)
 	require.Equal(t, exitError, ended.code)
 	require.Contains(t, ended.stderr, "the cluster was superseded")
-	require.False(t, agents[0].ended())
+	require.False(t, agents[0].Exited())
 	saved, err := filepath.Glob(filepath.Join(dir, "clatter-conflict-*.backup"))
 	require.NoError(t, err)
 	require.Len(t, saved, 1)

@@ -69,7 +69,7 @@ func TestADataDirectoryIsRecoveredIntoANewCluster(t *testing.T) {
 	shell{}.fails(t, exitNotFound, "recover", dir, path)
 	require.Empty(t, fileNames(t, dir))
 
-	lost.agents[0].kill()
+	lost.agents[0].Kill()
 	var recovered recoveredBackup
 	shell{}.json(t, &recovered, "recover", lost.agents[0].dir, path)
 	require.Positive(t, recovered.Term)

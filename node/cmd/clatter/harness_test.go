@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 )
@@ -59,9 +59,8 @@ func buildAndRun(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, sharedCluster.stop(), os.RemoveAll(scratch)) }()
-	binary = filepath.Join(scratch, "clatter.exe") // Windows needs the suffix
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, ".").CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("go build: %w\n%s", err, out)
+	if binary, err = proc.Build(scratch, "node/cmd/clatter"); err != nil {
+		return 0, err
 	}
 	// The tests mostly wait. A -parallel on the command line is parsed later, and wins.
 	if err := flag.Set("test.parallel", "8"); err != nil {
@@ -78,24 +77,6 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// output collects a stream of a running process.
-type output struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.Write(b)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.String()
-}
-
 // result is how a process ended.
 type result struct {
 	stdout, stderr string
@@ -103,83 +84,32 @@ type result struct {
 }
 
 // process is a running clatter.
-type process struct {
-	cmd            *exec.Cmd
-	stdout, stderr output
-	done           chan struct{}
-}
-
-// launch starts cmd, and collects the streams that it has not set.
-func launch(cmd *exec.Cmd) (*process, error) {
-	p := &process{cmd: cmd, done: make(chan struct{})}
-	if cmd.Stdout == nil {
-		cmd.Stdout = &p.stdout
-	}
-	if cmd.Stderr == nil {
-		cmd.Stderr = &p.stderr
-	}
-	cmd.WaitDelay = 5 * time.Second // a child may have inherited the pipes
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	go func() {
-		defer close(p.done)
-		_ = cmd.Wait() // the exit code is in ProcessState
-	}()
-	return p, nil
-}
+type process struct{ *proc.Process }
 
 // start launches cmd, and kills it at the end of the test.
 func start(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	p, err := launch(cmd)
-	require.NoError(t, err)
-	t.Cleanup(p.kill)
-	return p
-}
-
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended
-	<-p.done
-}
-
-func (p *process) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
+	return &process{proc.Start(t, cmd)}
 }
 
 // wait returns when the process has ended.
 func (p *process) wait(t *testing.T) result {
 	t.Helper()
-	select {
-	case <-p.done:
-	case <-time.After(2 * patience):
-		require.FailNow(t, "the process does not end", "%v\n%s%s", p.cmd.Args, &p.stdout, &p.stderr)
-	}
-	return result{p.stdout.String(), p.stderr.String(), p.cmd.ProcessState.ExitCode()}
+	require.NotErrorIs(t, p.Wait(), proc.ErrTimeout)
+	return result{p.Stdout.String(), p.Stderr.String(), p.Cmd.ProcessState.ExitCode()}
 }
 
 // stop sends SIGTERM and waits.
 func (p *process) stop(t *testing.T) result {
 	t.Helper()
-	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, p.Signal(syscall.SIGTERM))
 	return p.wait(t)
 }
 
 // await waits until the process has written text to either stream.
 func (p *process) await(t *testing.T, text string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%v prints %q", p.cmd.Args[1:], text), func() bool {
-		ended := p.ended()
-		all := p.stdout.String() + p.stderr.String()
-		found := strings.Contains(all, text)
-		require.True(t, found || !ended, "%v ended without printing %q:\n%s", p.cmd.Args[1:], text, all)
-		return found
-	})
+	require.NoError(t, p.Await(text))
 }
 
 // shell runs the program with a set of variables. The zero value knows no cluster.
@@ -305,12 +235,13 @@ func (c *cluster) addAgent(t *testing.T, flags ...string) *agentProcess {
 	if len(c.agents) > 0 {
 		args = append(args, "--join", c.agents[0].Addr)
 	}
-	var err error
-	agent.process, err = launch(c.command(append(args, flags...)...))
+	p, err := proc.Launch(c.command(append(args, flags...)...))
 	require.NoError(t, err)
+	agent.process = &process{p}
 	c.agents = append(c.agents, agent)
-	eventually(t, name+" listens", func() bool { return agent.ended() || strings.Contains(agent.stdout.String(), "\n") })
-	require.NoError(t, json.Unmarshal([]byte(agent.stdout.String()), agent), "%s", &agent.stderr)
+	line, err := p.Line()
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal([]byte(line), agent), "%s", &agent.Stderr)
 	return agent
 }
 
@@ -336,7 +267,7 @@ func (c *cluster) stop() (err error) {
 		err = c.client.Close()
 	}
 	for _, agent := range c.agents {
-		agent.kill()
+		agent.Kill()
 	}
 	return err
 }

@@ -72,7 +72,7 @@ func TestLockForwardsSignalsAndStopsLeftovers(t *testing.T) {
 	p := c.daemon(t, "lock", "run/signals", "--ttl=1m", "--", "sh", "-c",
 		`trap 'echo reloaded' USR1; trap 'exit 7' TERM; sleep 300 & echo ready; wait; wait`)
 	p.await(t, "ready")
-	require.NoError(t, p.cmd.Process.Signal(syscall.SIGUSR1))
+	require.NoError(t, p.Signal(syscall.SIGUSR1))
 	p.await(t, "reloaded")
 	require.Equal(t, 7, p.stop(t).code)
 
@@ -99,7 +99,7 @@ func TestLockLeavesTheTerminalToItsCommand(t *testing.T) {
 	p.await(t, "got hello")
 	eventually(t, "Ctrl-C ends the command", func() bool {
 		_, _ = io.WriteString(keyboard, "\x03") // the terminal closes when it does
-		return p.ended()
+		return p.Exited()
 	})
 	require.Equal(t, 9, p.wait(t).code)
 }
@@ -133,13 +133,13 @@ func TestCommandsNeverOverlapAfterALostLease(t *testing.T) {
 		warned  bool // the program gets SIGTERM first
 		inGroup bool // only the process group can be killed
 	}{
-		{name: "cut off", code: exitLeaseLost, warned: true, inject: func(*victim) { send(syscall.SIGSTOP, isolated.agents[0].cmd.Process.Pid) }},
-		{name: "frozen", code: exitLeaseLost, warned: true, inject: func(v *victim) { send(syscall.SIGSTOP, v.cmd.Process.Pid) }},
-		{name: "killed", code: -1, warned: true, inject: func(v *victim) { send(syscall.SIGKILL, -v.cmd.Process.Pid) }},
+		{name: "cut off", code: exitLeaseLost, warned: true, inject: func(*victim) { send(syscall.SIGSTOP, isolated.agents[0].Cmd.Process.Pid) }},
+		{name: "frozen", code: exitLeaseLost, warned: true, inject: func(v *victim) { send(syscall.SIGSTOP, v.Cmd.Process.Pid) }},
+		{name: "killed", code: -1, warned: true, inject: func(v *victim) { send(syscall.SIGKILL, -v.Cmd.Process.Pid) }},
 		{name: "guard killed", code: exitError, inject: func(v *victim) { send(syscall.SIGKILL, v.guard) }},
 		{name: "both killed", code: -1, inGroup: true, inject: func(v *victim) {
-			send(syscall.SIGSTOP, v.cmd.Process.Pid)
-			send(syscall.SIGKILL, v.guard, v.cmd.Process.Pid)
+			send(syscall.SIGSTOP, v.Cmd.Process.Pid)
+			send(syscall.SIGKILL, v.guard, v.Cmd.Process.Pid)
 		}},
 		{name: "revoked", code: exitLeaseLost, warned: true, inject: func(v *victim) { c.ok(t, "locks", "revoke", v.name, "--yes") }},
 		{name: "session closed", code: exitLeaseLost, warned: true, inject: func(v *victim) {
@@ -175,7 +175,7 @@ func TestCommandsNeverOverlapAfterALostLease(t *testing.T) {
 		if v.next != nil {
 			require.Equal(t, result{stdout: "alone\n"}, v.next.wait(t), f.name)
 		}
-		_ = v.cmd.Process.Signal(syscall.SIGCONT) // most have ended
+		_ = v.Signal(syscall.SIGCONT) // most have ended
 		r := v.wait(t)
 		require.Equal(t, f.code, r.code, "%s: %s", f.name, r.stderr)
 		requireNoProcessHolds(t, filepath.Join(v.dir, "lock"))

@@ -26,11 +26,11 @@ func TestAnAgentDoesNotBootstrapASecondClusterByMistake(t *testing.T) {
 	meant := s.start(t, append(args, "--expect=1")...)
 	meant.await(t, "a new, empty cluster was bootstrapped")
 	meant.await(t, "the node is ready")
-	meant.kill()
+	meant.Kill()
 	require.Contains(t, s.fails(t, exitConflict, append(args, "--name=other")...), "use --name first")
 	restarted := s.start(t, args...)
 	restarted.await(t, "the node is ready")
-	require.NotContains(t, restarted.stderr.String(), "there is no --join")
+	require.NotContains(t, restarted.Stderr.String(), "there is no --join")
 
 	help := s.ok(t, "agent", "--help")
 	require.NotContains(t, help, "--addr")

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 // onTerminal starts a command with a pseudo-terminal of 100 by 30 as its three streams. The screen
@@ -37,14 +39,7 @@ func startOnTerminal(t *testing.T, cmd *exec.Cmd) (p *process, keyboard io.Write
 		cmd.Stdin = tty
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 1}
-	require.NoError(t, cmd.Start())
-	p = &process{cmd: cmd, done: make(chan struct{})}
-	go func() {
-		defer close(p.done)
-		_, _ = io.Copy(&p.stdout, master) // ends with EIO when the last process closes the terminal
-		_ = cmd.Wait()
-	}()
-	t.Cleanup(p.kill)
+	p = &process{proc.StartOnTerminal(t, cmd, master)}
 	require.NoError(t, tty.Close())
 	return p, master
 }

@@ -15,7 +15,7 @@ func TestRecoverSaysWhatItLeavesOutAfterAPanic(t *testing.T) {
 	const marker = "makes the machine panic"
 	c := newCluster(t, 1)
 	c.ok(t, "kv", "put", "fatal", marker)
-	c.agents[0].kill()
+	c.agents[0].Kill()
 
 	defer bugtest.Inject(marker)()
 	var stdout, stderr strings.Builder

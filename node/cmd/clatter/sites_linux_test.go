@@ -86,7 +86,7 @@ func twoDatacenters(t *testing.T) (fra, nyc *datacenter) {
 	fra = &datacenter{name: "fra", wan: "198.51.100.1", flags: []string{"--mirror=nyc:config/=copy/"}}
 	holder := fra.exec(t, "unshare", "--net", "sh", "-c", "echo entered; exec sleep 900")
 	holder.await(t, "entered")
-	pid := strconv.Itoa(holder.cmd.Process.Pid)
+	pid := strconv.Itoa(holder.Cmd.Process.Pid)
 	nyc = &datacenter{name: "nyc", wan: "198.51.100.2", enter: []string{"nsenter", "--net", "--target", pid}, flags: []string{"--export-read=config/", "--export-write=shared/"}}
 	fra.must(t, "ip link add wan type veth peer name wan netns "+pid)
 	for _, d := range []*datacenter{fra, nyc} {
@@ -130,7 +130,7 @@ func TestSitesOfRealProcessesSurviveKilledGatewaysAndACut(t *testing.T) {
 
 		for _, d := range []*datacenter{nyc, fra} {
 			for i := range d.gateways { // one of the two carries the stream
-				d.gateways[i].kill()
+				d.gateways[i].Kill()
 				add(fmt.Sprintf("after gateway %s.g%d was killed", d.name, i))
 				d.startGateway(t, i)
 				d.gateways[i].await(t, "a site is reachable")

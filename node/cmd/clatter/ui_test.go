@@ -16,7 +16,7 @@ func TestTheDashboardIsServedOnlyToLoopbackNames(t *testing.T) {
 	p := shared(t).start(t, "ui", "--listen=0", "-o=json")
 	p.await(t, "}\n")
 	var served struct{ URL string }
-	require.NoError(t, json.Unmarshal([]byte(p.stdout.String()), &served))
+	require.NoError(t, json.Unmarshal([]byte(p.Stdout.String()), &served))
 	require.Contains(t, served.URL, "http://127.0.0.1:")
 
 	status, page := fetch(t, served.URL, "")

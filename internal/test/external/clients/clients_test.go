@@ -34,9 +34,9 @@ func TestWatchesFollowAHealthCheckUntilTheAgentLeaves(t *testing.T) {
 	require.Contains(t, grpcurl()+grpcurl(), "instances")
 	db.Close()
 	require.JSONEq(t, `{"instances":[]}`, curl())
-	require.NoError(t, a.cmd.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, a.process.Signal(syscall.SIGTERM))
 	require.Contains(t, curl(), `"reason":"closing"`)
-	require.NoError(t, a.cmd.Wait())
+	require.NoError(t, a.process.Wait())
 }
 
 const webURI = "URI:spiffe://example.org/node/web"

@@ -102,9 +102,9 @@ func (c *cluster) awaitVoters() (leader string) {
 }
 
 func (c *cluster) stop(name string, signal syscall.Signal) {
-	cmd := c.agents[name].cmd
-	require.NoError(c.t, cmd.Process.Signal(signal))
-	if err := cmd.Wait(); signal == syscall.SIGTERM {
+	p := c.agents[name].process
+	require.NoError(c.t, p.Signal(signal))
+	if err := p.Wait(); signal == syscall.SIGTERM || !p.Exited() {
 		require.NoError(c.t, err)
 	}
 }

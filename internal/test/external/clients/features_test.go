@@ -28,7 +28,7 @@ func TestAHolderIsToldWhyItMustStop(t *testing.T) {
 
 		_, leader := l.probe(t, "lead", "scheduler", longTTL, urls)
 		require.Regexp(t, `^has \d+$`, leader())
-		require.NoError(t, a.cmd.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, a.process.Signal(syscall.SIGTERM))
 		require.Equal(t, "stops closing valid", leader())
 		require.Regexp(t, `^has \d+$`, leader(), "it campaigns again through the next agent")
 	})
@@ -37,9 +37,9 @@ func TestAHolderIsToldWhyItMustStop(t *testing.T) {
 func TestADeadCallerLosesItsLockAlthoughItsAgentLives(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t)
-	cmd, holder := languages[0].probe(t, "lock", "report", 10*time.Second, []string{"http://" + a.API})
+	p, holder := languages[0].probe(t, "lock", "report", 10*time.Second, []string{"http://" + a.API})
 	require.Regexp(t, `^has \d+$`, holder())
-	require.NoError(t, cmd.Process.Kill())
+	require.NoError(t, p.Signal(syscall.SIGKILL))
 	_, err := join(t, a).Mutex("report").Lock(limited(t))
 	require.NoError(t, err)
 	require.Contains(t, run(t, clatter, "doctor", "--output", "json", "--addr", a.Addr), "api_expired")

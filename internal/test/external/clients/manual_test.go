@@ -31,7 +31,8 @@ func TestTheManualsUsesOfTheClientsWorkInFiveLinesEach(t *testing.T) {
 		require.Len(t, uses, len(prints))
 		for i, use := range uses {
 			require.LessOrEqual(t, strings.Count(use, "\n"), 5, use)
-			require.Regexp(t, prints[i], launch(t, l.program(t, setup+use, nil))())
+			_, next := launch(t, l.program(t, setup+use, nil))
+			require.Regexp(t, prints[i], next())
 		}
 	})
 }

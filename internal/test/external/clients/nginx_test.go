@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 // nginxConfig has the settings of Debian's nginx.conf and proxy_params. Only the paths differ, so
@@ -58,14 +60,12 @@ func startNginx(t *testing.T, upstream string) string {
 	addr := strings.Replace(reserved.Addr().String(), "127.0.0.1", "127.0.0.2", 1)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, nginxConfig, addr, upstream), 0o600))
 
-	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "nginx"), "-p", dir, "-c", "nginx.conf", "-e", "stderr")
-	cmd.Stderr = t.Output()
+	cmd := exec.Command(filepath.Join(dir, "nginx"), "-p", dir, "-c", "nginx.conf", "-e", "stderr")
 	if os.Geteuid() == 0 {
 		require.Empty(t, run(t, "chown", "-R", "65534:65534", dir))
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	}
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() })
+	proc.Start(t, cmd)
 	require.Eventually(t, func() bool {
 		c, err := net.Dial("tcp", addr)
 		return err == nil && c.Close() == nil

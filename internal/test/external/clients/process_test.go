@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -32,9 +32,8 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	clatter = filepath.Join(dir, "clatter")
-	if out, err := exec.Command("go", "-C", "../../../..", "build", "-o", clatter, "./node/cmd/clatter").CombinedOutput(); err != nil {
-		log.Panicf("%v: %s", err, out)
+	if clatter, err = proc.Build(dir, "node/cmd/clatter"); err != nil {
+		log.Panic(err)
 	}
 	m.Run()
 }
@@ -46,22 +45,17 @@ func limited(t *testing.T) context.Context {
 }
 
 // launch runs a command until the test ends, and returns a function that reads its next line.
-func launch(t *testing.T, cmd *exec.Cmd) func() string {
-	cmd.Stderr = t.Output()
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // its context has killed it
-	lines := bufio.NewScanner(out)
-	return func() string {
-		require.True(t, lines.Scan(), "%s has ended", cmd)
-		return lines.Text()
+func launch(t *testing.T, cmd *exec.Cmd) (*proc.Process, func() string) {
+	p := proc.Start(t, cmd)
+	return p, func() string {
+		line, err := p.Line()
+		require.NoError(t, err)
+		return line
 	}
 }
 
-func start(t *testing.T, name string, args ...string) (*exec.Cmd, func() string) {
-	cmd := exec.CommandContext(limited(t), name, args...)
-	return cmd, launch(t, cmd)
+func start(t *testing.T, name string, args ...string) (*proc.Process, func() string) {
+	return launch(t, exec.Command(name, args...))
 }
 
 // run returns what a program prints, followed by its error.
@@ -75,18 +69,18 @@ func run(t *testing.T, name string, args ...string) string {
 
 type agent struct {
 	Name, Addr, API string
-	cmd             *exec.Cmd
+	process         *proc.Process
 }
 
 // launchAgent returns a function that waits until the agent serves.
 func launchAgent(t *testing.T, args ...string) func() agent {
-	cmd, next := start(t, clatter, append([]string{"agent", "--output", "json", "--listen", "127.0.0.1:0", "--api", "127.0.0.1:0"}, args...)...)
+	p, next := start(t, clatter, append([]string{"agent", "--output", "json", "--listen", "127.0.0.1:0", "--api", "127.0.0.1:0"}, args...)...)
 	return func() agent {
 		text := next()
 		for !json.Valid([]byte(text)) {
 			text += next()
 		}
-		a := agent{cmd: cmd}
+		a := agent{process: p}
 		require.NoError(t, json.Unmarshal([]byte(text), &a))
 		return a
 	}
@@ -150,7 +144,7 @@ func (l language) program(t *testing.T, source string, faults map[string]string,
 	main := filepath.Join(dir, "main"+l.extension)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "clatter"+l.extension), []byte(client), 0o600))
 	require.NoError(t, os.WriteFile(main, []byte(source), 0o600))
-	cmd := exec.CommandContext(limited(t), l.command[0], l.command[1:]...)
+	cmd := exec.Command(l.command[0], l.command[1:]...)
 	cmd.Args = append(append(cmd.Args, main), args...)
 	return cmd
 }
@@ -159,10 +153,10 @@ func (l language) program(t *testing.T, source string, faults map[string]string,
 const longTTL = 10 * time.Minute
 
 // probe runs probe.py or probe.mjs, and returns a function that reads its next line.
-func (l language) probe(t *testing.T, feature, name string, ttl time.Duration, agents []string, env ...string) (*exec.Cmd, func() string) {
+func (l language) probe(t *testing.T, feature, name string, ttl time.Duration, agents []string, env ...string) (*proc.Process, func() string) {
 	cmd := l.program(t, readFile(t, "probe"+l.extension), nil, append([]string{feature, name, fmt.Sprint(ttl.Milliseconds())}, agents...)...)
 	cmd.Env = append(os.Environ(), env...)
-	return cmd, launch(t, cmd)
+	return launch(t, cmd)
 }
 
 // worker runs worker.py or worker.mjs, and returns a function that closes its client and waits for its end.
@@ -170,9 +164,9 @@ func (l language) worker(t *testing.T, dir string, faults map[string]string, age
 	cmd := l.program(t, readFile(t, "worker"+l.extension), faults, append([]string{dir, token}, agents...)...)
 	input, err := cmd.StdinPipe()
 	require.NoError(t, err)
-	launch(t, cmd)
+	p := proc.Start(t, cmd)
 	return func() error {
 		require.NoError(t, input.Close())
-		return cmd.Wait()
+		return p.Wait()
 	}
 }

@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/workqueue/outbox"
 )
 
@@ -45,20 +45,14 @@ func (j outboxJob) startIn(t *testing.T, binary string) (relay, kill func()) {
 	text, err := json.Marshal(j)
 	require.NoError(t, err)
 	cmd := osexec.Command(binary, "-test.run=^TestOutboxWithKilledRelaysAndDatabaseRestarts$")
-	cmd.Env, cmd.Stderr = append(os.Environ(), outboxRole+"="+string(text)), os.Stderr
+	cmd.Env = append(os.Environ(), outboxRole+"="+string(text))
 	stdin, err := cmd.StdinPipe()
 	require.NoError(t, err)
-	stdout, err := cmd.StdoutPipe()
+	p := proc.Start(t, cmd)
+	line, err := p.Line()
 	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	kill = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	t.Cleanup(kill)
-	out := bufio.NewReader(stdout)
-	if line, _ := out.ReadString('\n'); line != "ready\n" {
-		rest, _ := io.ReadAll(out)
-		t.Fatalf("the relay did not start: %s%s", line, rest)
-	}
-	return func() { _, _ = fmt.Fprintln(stdin) }, kill
+	require.Equal(t, "ready", line)
+	return func() { _, _ = fmt.Fprintln(stdin) }, p.Kill
 }
 
 func TestOutboxWithKilledRelaysAndDatabaseRestarts(t *testing.T) {

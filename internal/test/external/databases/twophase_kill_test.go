@@ -23,6 +23,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/twophase"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -150,47 +151,29 @@ func ledgerTransfers(ctx context.Context, k *twoPhaseBanks, stop <-chan struct{}
 }
 
 type twoPhaseProcess struct {
-	cmd   *osexec.Cmd
+	*proc.Process
 	stdin io.Writer
-	ended chan struct{}
-
-	mu    sync.Mutex
-	lines map[string][]string // the second word of each line, by the first
 }
 
 func (j twoPhaseJob) start(t *testing.T) *twoPhaseProcess {
 	text, err := json.Marshal(j)
 	must(t, err)
-	p := &twoPhaseProcess{cmd: osexec.Command(os.Args[0]), ended: make(chan struct{}), lines: map[string][]string{}}
-	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), twoPhaseRole+"="+string(text)), os.Stderr
-	p.stdin, err = p.cmd.StdinPipe()
+	cmd := osexec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), twoPhaseRole+"="+string(text))
+	stdin, err := cmd.StdinPipe()
 	must(t, err)
-	stdout, err := p.cmd.StdoutPipe()
-	must(t, err)
-	must(t, p.cmd.Start())
-	go func() {
-		defer close(p.ended)
-		for in := bufio.NewScanner(stdout); in.Scan(); {
-			kind, value, _ := strings.Cut(in.Text(), " ")
-			p.mu.Lock()
-			p.lines[kind] = append(p.lines[kind], value)
-			p.mu.Unlock()
+	return &twoPhaseProcess{proc.Start(t, cmd), stdin}
+}
+
+// printed returns the rest of each complete line whose first word is kind.
+func (p *twoPhaseProcess) printed(kind string) (values []string) {
+	for line := range strings.Lines(p.Stdout.String()) {
+		line, complete := strings.CutSuffix(line, "\n")
+		if first, value, _ := strings.Cut(line, " "); complete && first == kind {
+			values = append(values, value)
 		}
-		_ = p.cmd.Wait() // ProcessState has the result
-	}()
-	t.Cleanup(p.kill)
-	return p
-}
-
-func (p *twoPhaseProcess) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended
-	<-p.ended
-}
-
-func (p *twoPhaseProcess) printed(kind string) []string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Clone(p.lines[kind])
+	}
+	return values
 }
 
 func (p *twoPhaseProcess) await(t *testing.T, kind string, count int) []string {
@@ -222,12 +205,12 @@ func TestTwoPhaseSurvivesACoordinatorKilledAtEachStep(t *testing.T) {
 	for i, p := range processes {
 		step := steps[i]
 		select {
-		case <-p.ended:
+		case <-p.Done():
 		case <-time.After(time.Minute):
 			t.Fatalf("%s was not reached", step)
 		}
-		if p.cmd.ProcessState.Exited() {
-			t.Fatalf("%s: the process was not killed: %v", step, p.cmd.ProcessState)
+		if p.Cmd.ProcessState.Exited() {
+			t.Fatalf("%s: the process was not killed: %v", step, p.Cmd.ProcessState)
 		}
 	}
 	waitUntil(t, "no branch and no record is left", func() bool {
@@ -262,7 +245,7 @@ func TestTwoPhaseConservesMoneyWhileEachVoterIsKilledUnderLoad(t *testing.T) {
 	}
 	for i := range running { // the Raft leader and the recoverer are among them
 		running[i].await(t, "committed", 10)
-		running[i].kill()
+		running[i].Kill()
 		start(i)
 		running[i].await(t, "committed", 10)
 	}

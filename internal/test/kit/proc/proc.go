@@ -10,6 +10,7 @@ package proc
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -42,7 +43,14 @@ type Process struct {
 // Start starts cmd and kills it at the end of the test. If the test has failed, it logs the output.
 func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
-	p, err := Launch(cmd)
+	return StartOnTerminal(t, cmd, nil)
+}
+
+// StartOnTerminal is Start for a command that writes to a pseudo-terminal. Stdout collects what is read
+// from its master, and the process counts as exited only when that has ended.
+func StartOnTerminal(t testing.TB, cmd *exec.Cmd, master io.Reader) *Process {
+	t.Helper()
+	p, err := launch(cmd, master)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +65,9 @@ func Start(t testing.TB, cmd *exec.Cmd) *Process {
 
 // Launch starts cmd for a caller that has no test, or that outlives it. The caller ends the process.
 // To write to the process, call cmd.StdinPipe first.
-func Launch(cmd *exec.Cmd) (*Process, error) {
+func Launch(cmd *exec.Cmd) (*Process, error) { return launch(cmd, nil) }
+
+func launch(cmd *exec.Cmd, master io.Reader) (*Process, error) {
 	p := &Process{Cmd: cmd, exited: make(chan struct{})}
 	if cmd.Stdout == nil {
 		cmd.Stdout = &p.Stdout
@@ -73,10 +83,14 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
-		if started <- err; err == nil {
-			p.err = cmd.Wait()
-			close(p.exited)
+		if started <- err; err != nil {
+			return
 		}
+		if master != nil {
+			_, _ = io.Copy(&p.Stdout, master) // it ends with EIO when the last process closes the terminal
+		}
+		p.err = cmd.Wait()
+		close(p.exited)
 	}()
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start %v: %w", cmd, err)

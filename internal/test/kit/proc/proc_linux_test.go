@@ -64,7 +64,7 @@ func TestAProcessOutlivesTheThreadThatAskedForItButNotItsTest(t *testing.T) {
 }
 
 func TestAProcessDiesWithTheTestBinary(t *testing.T) {
-	const role = "CLATTER_PROC_PARENT"
+	const role = "CLATTER_TEST_PARENT"
 	if os.Getenv(role) != "" {
 		cmd := exec.Command("sleep", "30")
 		cmd.Stdout = os.NewFile(3, "pipe")

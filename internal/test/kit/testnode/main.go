@@ -17,14 +17,23 @@
 //	believe           yes | no: whether the last lock is still held
 //	unlock            ok | fail TEXT
 //	health            ok LEADER | fail TEXT: why the replica has ended
+//	serve             ok URL of the node's HTTP handler | fail TEXT
+//	remove NAME       ok | fail TEXT
+//	backup FILE       ok | fail TEXT
+//	restore FILE      ok | fail TEXT
+//	leave             ok | fail TEXT
+//	decommission      ok | fail TEXT
+//
+// It closes the node and exits at the end of its input. Tests run it through package remote.
 package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -34,6 +43,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/test/kit/testnode/remote"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -42,23 +52,29 @@ const patience = time.Minute
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+		exit(err)
 	}
 }
 
-// run takes name, directory and the addresses of all nodes, its own first.
+func exit(err error) {
+	fmt.Fprintln(os.Stderr, err)
+	os.Exit(1)
+}
+
+// run takes one argument, the remote.Settings as JSON.
 func run(args []string) error {
-	if len(args) < 3 {
-		return errors.New("usage: testnode NAME DIR ADDRESS [PEER...]")
+	var s remote.Settings
+	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &s) != nil {
+		return errors.New("usage: testnode SETTINGS")
 	}
-	// Logs are short, so that who is killed is in the midst of a snapshot now and then, or needs one.
-	short := seam.Env{Retain: seam.Retention{Entries: 300, Snapshot: 64 << 10, Trail: 16 << 10, Keep: 64 << 10}}
-	ctx, cancel := context.WithTimeout(seam.With(context.Background(), short), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	if s.ShortLog { // a killed node is then sometimes in the midst of a snapshot, or needs one
+		ctx = seam.With(ctx, seam.Env{Retain: seam.Retention{Entries: 300, Snapshot: 64 << 10, Trail: 16 << 10, Keep: 64 << 10}})
+	}
 	n, err := node.Start(ctx, node.Config{
-		Name: args[0], Dir: args[1], Listen: args[2], Join: args[2:], Expect: len(args) - 2,
-		SessionTTL: 3 * time.Second, Logger: slog.New(slog.DiscardHandler),
+		Name: s.Name, Dir: s.Dir, Listen: s.Listen, SecretFile: s.SecretFile, Join: s.Join,
+		Expect: s.Expect, Voters: s.Voters, NonVoter: s.NonVoter, SessionTTL: s.SessionTTL,
 	})
 	if err != nil {
 		return err
@@ -69,7 +85,7 @@ func run(args []string) error {
 	for in.Scan() {
 		tag, line, _ := strings.Cut(in.Text(), " ")
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(s.Timeout, patience))
 			defer cancel()
 			answer := c.do(ctx, strings.Fields(line))
 			fmt.Println(tag, answer) // one write: lines are not mixed
@@ -124,6 +140,10 @@ func (c *console) do(ctx context.Context, args []string) string {
 		if s, err = c.node.Status(ctx); err == nil {
 			value, err = s.Leader, s.Err
 		}
+	case "serve":
+		value, err = c.serve()
+	case "remove", "backup", "restore", "leave", "decommission":
+		err = c.admin(ctx, args[0], args[1])
 	default:
 		err = errors.New("no such command")
 	}

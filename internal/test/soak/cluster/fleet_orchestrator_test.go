@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -35,7 +34,6 @@ type fleet struct {
 }
 
 func newFleet(t *testing.T, program ...string) *fleet {
-	runtime.LockOSThread() // Pdeathsig ties a child to the thread that started it
 	net, err := newNetwork(0)
 	require.NoError(t, err)
 	t.Cleanup(net.close)

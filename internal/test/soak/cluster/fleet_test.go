@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 func TestFleetKeepsItsStateWithoutDirectories(t *testing.T) {
@@ -93,9 +94,8 @@ func TestFleetRecoversFromCrashesAtNewAddresses(t *testing.T) {
 
 func TestFleetExampleServesAndReturnsFromZero(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "fleet")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", program, "github.com/clatter-go/clatter/examples/fleet").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	program, err := proc.Build(t.TempDir(), "examples/fleet")
+	require.NoError(t, err)
 	f := newFleet(t, program)
 	f.start(1)
 	f.awaitPage("/livez/replica") // before there is a cluster

@@ -9,26 +9,27 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 // namespace is an unnamed network namespace. An idle child process holds it open, so the kernel removes
 // it however the test ends.
-type namespace struct{ holder *exec.Cmd }
+type namespace struct{ holder *proc.Process }
 
 func newNamespace() (namespace, error) {
-	holder := exec.Command("sleep", "infinity")
-	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	if err := holder.Start(); err != nil {
+	cmd := exec.Command("sleep", "infinity")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	holder, err := proc.Launch(cmd)
+	if err != nil {
 		return namespace{}, fmt.Errorf("create a network namespace: %w; run the test as root", err)
 	}
 	return namespace{holder}, nil
 }
 
-// command returns a command that runs in the namespace and dies with this process.
+// command returns a command that runs in the namespace.
 func (ns namespace) command(args ...string) *exec.Cmd {
-	cmd := exec.Command("nsenter", append([]string{"--net", "--target", strconv.Itoa(ns.holder.Process.Pid), "--"}, args...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return cmd
+	return exec.Command("nsenter", append([]string{"--net", "--target", strconv.Itoa(ns.holder.Cmd.Process.Pid), "--"}, args...)...)
 }
 
 // run runs command lines in the namespace, without a shell.
@@ -41,10 +42,7 @@ func (ns namespace) run(lines ...string) error {
 	return nil
 }
 
-func (ns namespace) close() {
-	_ = ns.holder.Process.Kill()
-	_ = ns.holder.Wait() // it reports the kill
-}
+func (ns namespace) close() { ns.holder.Kill() }
 
 // network is a namespace for each host, joined by a bridge in one more. No link leads out of it.
 type network struct {
@@ -90,7 +88,7 @@ func (n *network) addHost() error {
 	i := len(n.hosts)
 	n.hosts = append(n.hosts, host)
 	err = n.bridge.run(
-		fmt.Sprintf("ip link add v%d type veth peer name eth0 netns %d", i, host.holder.Process.Pid),
+		fmt.Sprintf("ip link add v%d type veth peer name eth0 netns %d", i, host.holder.Cmd.Process.Pid),
 		fmt.Sprintf("ip link set v%d master br0 up", i),
 	)
 	if err != nil {

@@ -3,21 +3,22 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
-	"time"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 // process is one start of a worker.
 type process struct {
-	name   string
-	cmd    *exec.Cmd
-	input  io.Writer
-	exited chan struct{}
+	*proc.Process
+	name  string
+	input io.Writer
 }
 
 // startProcess starts cmd with its history and its log in dir.
@@ -33,45 +34,37 @@ func startProcess(cmd *exec.Cmd, dir, name string) (*process, error) {
 	}
 	defer func() { _ = log.Close() }()
 	cmd.Stdout, cmd.Stderr = events, log
-	p := &process{name: name, cmd: cmd, exited: make(chan struct{})}
+	p := &process{name: name}
 	if p.input, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", name, err)
+	if p.Process, err = proc.Launch(cmd); err != nil {
+		return nil, err
 	}
-	go func() {
-		defer close(p.exited)
-		_ = cmd.Wait() // ProcessState has the result
-	}()
 	return p, nil
 }
 
 // alive returns an error if the process has exited.
 func (p *process) alive() error {
-	select {
-	case <-p.exited:
-		return fmt.Errorf("%s has exited (%v): see %[1]s.log", p.name, p.cmd.ProcessState)
-	default:
-		return nil
+	if p.Exited() {
+		return fmt.Errorf("%s has exited (%v): see %[1]s.log", p.name, p.Cmd.ProcessState)
 	}
+	return nil
 }
 
 func (p *process) signal(s syscall.Signal) error {
 	if err := p.alive(); err != nil {
 		return err
 	}
-	return p.cmd.Process.Signal(s)
+	return p.Signal(s)
 }
 
 // wait waits for the exit that s causes. After SIGTERM that must be a clean one.
 func (p *process) wait(s syscall.Signal) error {
-	select {
-	case <-p.exited:
-	case <-time.After(patience):
-		return fmt.Errorf("%s still runs %v after the signal %q", p.name, patience, s)
-	}
-	if s == syscall.SIGTERM && !p.cmd.ProcessState.Success() {
+	switch err := p.Wait(); {
+	case errors.Is(err, proc.ErrTimeout):
+		return fmt.Errorf("%s after the signal %q: %w", p.name, s, err)
+	case err != nil && s == syscall.SIGTERM:
 		return p.alive()
 	}
 	return nil
@@ -79,8 +72,8 @@ func (p *process) wait(s syscall.Signal) error {
 
 // close ends the process, if it still runs, and leaves its goroutine stacks in its log.
 func (p *process) close() {
-	if p.signal(syscall.SIGCONT) != nil || p.signal(syscall.SIGQUIT) != nil || p.wait(syscall.SIGQUIT) != nil {
-		_ = p.cmd.Process.Kill() // it fails if the process has exited
+	if p.Signal(syscall.SIGCONT) == nil {
+		_ = p.Stop(syscall.SIGQUIT) // the exit code reports the signal
 	}
-	<-p.exited
+	p.Kill()
 }

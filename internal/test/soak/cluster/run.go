@@ -7,11 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
-	"runtime"
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/internal/test/soak"
 	"github.com/clatter-go/clatter/internal/test/soak/event"
 )
@@ -24,9 +23,6 @@ const faultsPerRound = 10
 // fails if it cannot run, if a worker exits by itself, if the cluster stops making progress, or if its
 // final state cannot be read back.
 func Run(ctx context.Context, cfg Config, h *soak.History) error {
-	// Pdeathsig ties a child to the thread that started it.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	net, err := newNetwork(len(allHosts))
 	if err != nil {
 		return err
@@ -39,9 +35,8 @@ func Run(ctx context.Context, cfg Config, h *soak.History) error {
 }
 
 func (c *cluster) run(ctx context.Context) error {
-	build := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-o", c.program(), "github.com/clatter-go/clatter/internal/test/soak/worker")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the worker: %w\n%s", err, out)
+	if _, err := proc.Build(c.root, "internal/test/soak/worker"); err != nil {
+		return err
 	}
 	c.epoch = event.Clock()
 	if err := c.start(allHosts...); err != nil {
