@@ -6,12 +6,10 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/configtable"
 )
 
-var (
-	configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|Listen|Advertise|JoinComplete|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
-	wordStart   = regexp.MustCompile(`([a-z])([A-Z])`)
-)
+var configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|Listen|Advertise|JoinComplete|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL|LeaveTimeout)\b`)
 
 // configError rewrites the faults of a node.Config in terms of flags, and returns other errors as they
 // are. joinFlag is the flag for Config.Join.
@@ -19,8 +17,7 @@ func configError(err error, joinFlag string) error {
 	if _, ok := errors.AsType[*node.ConfigError](err); !ok {
 		return err
 	}
-	flags := map[string]string{"Join": joinFlag, "Labels": "--label", "TLS": "--tls-cert",
-		"Backups.Store": "--backup-dir", "Backups.Interval": "--backup-interval", "Backups.Keep": "--backup-keep-*", "Backups.Key": "--backup-key", "Backups.KeyFile": "--backup-key-file"}
+	flags := map[string]string{"Join": joinFlag, "Backups.Keep": "--backup-keep-*"}
 	var faults []string
 	for line := range strings.Lines(err.Error()) {
 		_, fault, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "config: ")
@@ -35,7 +32,7 @@ func configError(err error, joinFlag string) error {
 			field := strings.TrimSpace(match)
 			flag, special := flags[field]
 			if !special {
-				flag = "--" + strings.ToLower(wordStart.ReplaceAllString(field, "$1-$2"))
+				flag = "--" + configtable.FlagOf(field)
 			}
 			return strings.Replace(match, field, flag, 1)
 		}))

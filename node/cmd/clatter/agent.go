@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/cmd/clatter/internal/sidecar"
+	"github.com/clatter-go/clatter/node/internal/configtable"
 	"github.com/clatter-go/clatter/node/internal/doctor"
 	"github.com/clatter-go/clatter/node/internal/servicefile"
 	"github.com/clatter-go/clatter/node/internal/setting"
@@ -26,24 +26,16 @@ import (
 
 func init() { register(agentCommand) }
 
-// agentFlags are the settings of "clatter agent" beside those of the connection.
+// agentFlags are the settings of "clatter agent" that are not part of node.Config.
 type agentFlags struct {
-	config        node.Config
-	labels        []string
-	finalizeAfter string
-	http          string
-	logLevel      string
-	logFormat     string
-	backupDir     string
-	policyFile    string
-	servicesFile  string
-	duties        dutyFlags
-	api           sidecar.Flags
+	http         string
+	servicesFile string
+	duties       dutyFlags
+	api          sidecar.Flags
 }
 
-func agentCommand(a *app) *cobra.Command { return newAgentCommand(a, &agentFlags{}) }
-
-func newAgentCommand(a *app, f *agentFlags) *cobra.Command {
+func agentCommand(a *app) *cobra.Command {
+	f := new(agentFlags)
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run a standalone node, such as a dedicated voter",
@@ -62,37 +54,13 @@ it, so that it joins that cluster. The log goes to standard error.`,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), f) },
 	}
-	flags, c := cmd.Flags(), &f.config
-	flags.StringVar(&c.Name, "name", "", "unique `name` of the node (default: random, kept in the data directory)")
-	flags.StringVar(&c.Dir, "dir", "", "data `directory` (default: everything is kept in memory)")
-	flags.StringVar(&c.Listen, "listen", "127.0.0.1:"+defaultPort, "UDP `host:port` for all traffic between nodes")
-	flags.TextVar(&c.TCP, "tcp", node.TCPOff, "`mode` of TCP on the same port: off, accept (for tunnels), or always (where UDP is blocked)")
-	flags.StringVar(&c.Advertise, "advertise", "", "`host:port` that other nodes dial (default: from --listen)")
-	flags.StringArrayVar(&c.Join, "join", nil, "`seeds`: host:port, dns://, srv://, file:// or lan://, separated by commas")
-	flags.BoolVar(&c.JoinComplete, "join-complete", false, "promise that --join lists every running node, also one that is cut off")
-	flags.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster, or more; with --join, 0 only joins")
-	flags.BoolVar(&c.FoundAlone, "found-alone", false, "allow a bootstrap that could create a second cluster, as when most seeds are silent")
-	flags.IntVar(&c.Voters, "voters", 0, "target number of voters, odd (default 3)")
-	flags.IntVar(&c.Standbys, "standbys", 2, "number of nodes that follow the log without a vote")
-	flags.BoolVar(&c.NonVoter, "non-voter", false, "never vote or bootstrap")
-	flags.DurationVar(&c.ReplaceAfter, "replace-after", 30*time.Second, "how long a voter is down before a standby replaces it")
-	flags.StringVar(&f.finalizeAfter, "finalize-after", "10m", "`wait` after an upgrade before the cluster version rises, or \"manual\"")
-	flags.StringVar(&c.Zone, "zone", "", "`name` of the failure domain; voters are spread over zones")
-	flags.StringArrayVar(&f.labels, "label", nil, "`key=value` pairs, separated by commas")
+	addSettingFlags(cmd)
+	flags := cmd.Flags()
 	flags.StringVar(&f.http, "http", "", "`host:port` for /livez, /readyz, /metrics, /report and /events, without authentication")
-	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
-	flags.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
-	flags.DurationVar(&c.LeaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
-	flags.StringVar(&f.policyFile, "policy-file", "", "YAML `file` that says what each node may do; changes apply without a restart")
 	flags.StringVar(&f.servicesFile, "services-file", "", "YAML `file` of services to register and check; changes apply without a restart")
-	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "join-complete", "expect", "found-alone", "voters", "standbys", "non-voter",
-		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout", "policy-file", "services-file")
+	fromEnv(flags, "http", "services-file")
 	f.duties.add(flags)
 	fromEnv(flags, f.api.Add(flags)...)
-	addBackupFlags(flags, f)
-	completeWith(cmd, "tcp", "off", "accept", "always")
-	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
-	completeWith(cmd, "log-format", "text", "json")
 	_ = cmd.MarkFlagDirname("dir") // fails only for an unknown flag
 	cmd.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		for _, unused := range []string{"addr", "timeout", "yes"} {
@@ -103,61 +71,33 @@ it, so that it joins that cluster. The log goes to standard error.`,
 	return cmd
 }
 
-func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
-	shared, err := a.conn.config()
-	cfg := f.config
-	cfg.Cluster, cfg.Secret, cfg.SecretFile, cfg.TLS, cfg.Pace = shared.Cluster, shared.Secret, shared.SecretFile, shared.TLS, shared.Pace
-	cfg.Backups.Store = a.backupStore(f.backupDir)
-	errs := []error{err, a.checkBackupFlags(cfg.Backups)}
+// agentConfig reads the node's configuration from flags and variables, and reports all mistakes together.
+func (a *app) agentConfig() (cfg node.Config, err error) {
+	errs := []error{configtable.SetDefaults(&cfg)}
+	in, faults := configtable.Read(&cfg, changedFlags(a.flags))
+	for _, fault := range faults {
+		errs = append(errs, fault)
+	}
 	if a.flags.Changed("addr") {
 		errs = append(errs, errors.New("an agent has no --addr: use --listen for its own address, and --join for other nodes"))
 	}
-	// An empty variable or path is often one that was not filled in. Taken for unset, it could start a
-	// second cluster, or one that forgets everything.
-	if _, set := os.LookupEnv(envPrefix + "JOIN"); set && cfg.Join == nil {
-		cfg.Join = []string{""}
-	}
-	if _, set := os.LookupEnv(envPrefix + "DIR"); (set || a.given("dir")) && cfg.Dir == "" {
-		errs = append(errs, errors.New("--dir or CLATTER_DIR is empty: give a directory, or leave it out to keep everything in memory"))
-	}
-	if _, set := os.LookupEnv(envPrefix + "POLICY_FILE"); set || a.given("policy-file") {
-		cfg.Authorize = node.PolicyFile(f.policyFile) // Start refuses an empty path
-	}
-	if cfg.Cluster == "" || setting.FirstSet("CLUSTER") != "" && !a.given("cluster") {
+	// Every command completes these in the same way; see applySettings.
+	shared, err := a.conn.config()
+	cfg.Cluster, cfg.Secret, cfg.SecretFile, cfg.TLS = shared.Cluster, shared.Secret, shared.SecretFile, shared.TLS
+	if in.Empty("cluster") {
 		a.warn("--cluster or CLATTER_CLUSTER %s", setting.EmptyCluster)
 	}
-	if cfg.Standbys == 0 {
-		cfg.Standbys = -1 // none
+	if in.Given("policy-file") {
+		cfg.Authorize = node.PolicyFile(in.PolicyFile)
 	}
-	if cfg.LeaveTimeout <= 0 || cfg.ReplaceAfter == 0 {
-		errs = append(errs, errors.New("--leave-timeout and --replace-after must be positive"))
+	if a.verbose {
+		in.LogLevel = slog.LevelDebug
 	}
-	if cfg.FinalizeAfter, err = setting.FinalizeAfter(f.finalizeAfter); err != nil {
-		errs = append(errs, fmt.Errorf("--finalize-after %s: %w", display.Quote(f.finalizeAfter), err))
-	}
-	if cfg.Labels, err = setting.Labels(strings.Join(f.labels, ",")); err != nil {
-		errs = append(errs, fmt.Errorf("--label %w", err))
-	}
-	cfg.Logger, err = a.agentLogger(f)
+	cfg.Logger = setting.Logger(a.stderr, in.LogLevel, in.LogJSON)
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return cfg, usageErrorf("%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	return cfg, nil
-}
-
-func (a *app) agentLogger(f *agentFlags) (*slog.Logger, error) {
-	level, err := setting.LogLevel(f.logLevel)
-	if err != nil {
-		return nil, fmt.Errorf("--log-level %s: %w", display.Quote(f.logLevel), err)
-	}
-	if a.verbose {
-		level = slog.LevelDebug
-	}
-	json, err := setting.LogIsJSON(f.logFormat)
-	if err != nil {
-		return nil, fmt.Errorf("--log-format %s: %w", display.Quote(f.logFormat), err)
-	}
-	return setting.Logger(a.stderr, level, json), nil
 }
 
 // agentAddrs is the one line that an agent writes to standard output.
@@ -170,7 +110,7 @@ type agentAddrs struct {
 }
 
 func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
-	cfg, err := a.agentConfig(f)
+	cfg, err := a.agentConfig()
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func TestAnAgentRefusesBackupSettingsThatCannotWork(t *testing.T) {
 		"--backup-dir: it is not set": {"--backup-interval=1m"},
 		"--backup-dir: the name":      {"--backup-dir="},
 		"is a URL":                    {"--backup-dir=s3://bucket/shop"},
-		"must be positive":            {"--backup-dir", dir, "--backup-interval=0"},
+		"above zero":                  {"--backup-dir", dir, "--backup-interval=0"},
 		"without encryption":          {"--backup-dir", dir, "--backup-key-file="},
 		"--backup-key: ":              {"--backup-dir", dir, "--backup-key=short"},
 		"--backup-interval":           {"--backup-dir", dir, "--backup-interval=5ms"},

@@ -6,12 +6,45 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/backup"
 )
+
+// agentConfigOf returns the configuration of an agent with these flags.
+func agentConfigOf(t *testing.T, flags ...string) (node.Config, *cobra.Command) {
+	a := &app{stderr: io.Discard}
+	root, agent := a.rootCommand(), agentCommand(a)
+	root.AddCommand(agent)
+	wrapNumbers(agent)
+	require.NoError(t, agent.ParseFlags(flags))
+	a.flags = agent.Flags()
+	require.NoError(t, a.applySettings())
+	cfg, err := a.agentConfig()
+	require.NoError(t, err)
+	return cfg, agent
+}
+
+func TestAFlagOfTheAgentWinsOverItsVariable(t *testing.T) {
+	for name, value := range map[string]string{"EXPECT": "three", "DIR": "", "JOIN": "c:1", "NON_VOTER": "true", "SECRET": "s", "ZONE": "z"} {
+		t.Setenv(envPrefix+name, value)
+	}
+	cfg, _ := agentConfigOf(t, "--expect=0x10", "--dir= d", "--join=a:1", "--join=b:1", "--non-voter=false", "--secret-file=f", "--found-alone",
+		"--label=a=b", "--label=c=d", "--voters=3", "--voters=05", "--pace=Fast", "--tcp=Accept", "--backup-keep-last=1_0", "--leave-timeout=1d")
+	cfg.Logger = nil
+	require.Equal(t, node.Config{
+		Expect: 16, Dir: " d", Join: []string{"a:1", "b:1"}, SecretFile: "f", FoundAlone: true, Zone: "z", Voters: 5,
+		Labels: map[string]string{"a": "b", "c": "d"}, Pace: node.Fast, TCP: node.TCPAccept, LeaveTimeout: 24 * time.Hour,
+		Backups: node.BackupConfig{Keep: backup.Retention{Last: 10}},
+
+		Cluster: "clatter", Listen: "127.0.0.1:7946", Standbys: 2, ReplaceAfter: 30 * time.Second, FinalizeAfter: 10 * time.Minute,
+	}, cfg)
+}
 
 func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 	values := map[string]string{
@@ -25,28 +58,29 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 	for name, value := range values {
 		t.Setenv(envPrefix+name, value)
 	}
-	a, f := &app{stderr: io.Discard}, &agentFlags{}
-	root, agent := a.rootCommand(), newAgentCommand(a, f)
-	root.AddCommand(agent)
-	wrapNumbers(agent)
-	require.NoError(t, agent.ParseFlags(nil))
-	a.flags = agent.Flags()
-	require.NoError(t, applyEnv(a.flags))
-	want, err := a.agentConfig(f)
-	require.NoError(t, err)
+	want, agent := agentConfigOf(t)
 
 	got, err := node.ConfigFromEnv()
 	require.NoError(t, err)
 	require.IsType(t, want.Logger.Handler(), got.Logger.Handler())
 	require.False(t, got.Logger.Enabled(t.Context(), slog.LevelInfo))
-	require.Equal(t, node.FinalizeManually, got.FinalizeAfter)
 	want.Logger, got.Logger = nil, nil
 	require.Equal(t, want, got)
+	require.Equal(t, node.Config{
+		Name: "n1", Cluster: "shop", Dir: "/data", Listen: ":1", Advertise: "a:1", Join: []string{"a:1, b:1"}, Expect: 10,
+		JoinComplete: true, FoundAlone: true, Voters: 5, Standbys: -1, NonVoter: true, ReplaceAfter: 24 * time.Hour, FinalizeAfter: node.FinalizeManually,
+		LeaveTimeout: 40 * time.Second, Zone: "z", Labels: map[string]string{"a": "b", "c": "d"}, Pace: node.WAN, Secret: " every byte ", SecretFile: "/secret",
+		TokensFromClock: true, TCP: node.TCPAlways, Authorize: node.PolicyFile("/policy.yaml"),
+		Backups: node.BackupConfig{
+			Store: backup.Dir("/backups"), Interval: 24 * time.Hour, Keep: backup.Retention{Last: 1, Hourly: 2, Daily: 3},
+			Key: "key", KeyFile: "/key", AllowOlder: true, AllowOtherSecret: true, Strict: true,
+		},
+	}, got)
 
 	notInConfig := []string{"API", "HTTP", "DNS", "MIRROR", "SERVICES_FILE", "SITE", "EXPORT"}
 	for _, name := range variablesOf(agent) {
 		if !slices.ContainsFunc(notInConfig, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
-			require.Contains(t, values, name, "add the variable to node.ConfigFromEnv and to this test")
+			require.Contains(t, values, name, "add the variable to this test")
 		}
 	}
 }

@@ -68,7 +68,8 @@ A restore that fails changes nothing, unless the exit code is 6.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.restoreBackup(cmd.Context(), args[0], keys) },
 	})
 	for _, reader := range cmd.Commands() {
-		addBackupKeyFlag(reader.Flags(), &keys)
+		addTextSetting(reader.Flags(), &keys.Key, "backup-key")
+		addTextSetting(reader.Flags(), &keys.KeyFile, "backup-key-file")
 	}
 	cmd.AddCommand(save)
 	return cmd

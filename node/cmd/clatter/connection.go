@@ -8,10 +8,11 @@ import (
 
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/certfile"
+	"github.com/clatter-go/clatter/node/internal/configtable"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
-const defaultCluster = "clatter"
+var defaultCluster = configtable.Lookup("cluster").Default
 
 // connection holds the flags that say which cluster to reach, and the credentials for it.
 type connection struct {
@@ -25,15 +26,16 @@ type connection struct {
 func (c *connection) addFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	flags.StringArrayVar(&c.addrs, "addr", nil, "`host:port` of any node, or tcp://host:port of a tunnel to it; several may be separated by commas")
-	flags.StringVar(&c.cluster, "cluster", defaultCluster, "`name` of the cluster")
-	flags.StringVar(&c.secret, "secret", "", "the cluster's `secret`; other users can see flags, so prefer the variable or a file")
-	flags.StringVar(&c.secretFile, "secret-file", "", "`file` with the cluster's secret")
-	flags.StringVar(&c.tlsCA, "tls-ca", "", "PEM `file` of the certificate authority, if the cluster has its own")
-	flags.StringVar(&c.tlsCert, "tls-cert", "", "PEM `file` of this node's certificate")
-	flags.StringVar(&c.tlsKey, "tls-key", "", "PEM `file` of the certificate's key")
-	flags.Var(&c.pace, "pace", "the cluster's timing: lan, fast or wan")
-	fromEnv(flags, "addr", "cluster", "secret", "secret-file", "tls-ca", "tls-cert", "tls-key", "pace")
-	completeWith(root, "pace", "lan", "fast", "wan")
+	addTextSetting(flags, &c.cluster, "cluster")
+	addTextSetting(flags, &c.secret, "secret")
+	addTextSetting(flags, &c.secretFile, "secret-file")
+	addTextSetting(flags, &c.tlsCA, "tls-ca")
+	addTextSetting(flags, &c.tlsCert, "tls-cert")
+	addTextSetting(flags, &c.tlsKey, "tls-key")
+	pace := configtable.Lookup("pace")
+	flags.Var(&c.pace, pace.Flag, pace.Help)
+	fromEnv(flags, "addr", pace.Flag)
+	completeWith(root, pace.Flag, pace.Kind.Choices...)
 }
 
 // config returns the settings that a command's node and an agent have in common.

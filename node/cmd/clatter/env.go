@@ -25,7 +25,7 @@ const (
 func fromEnv(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		f := flags.Lookup(name)
-		variable := envPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+		variable := setting.Variable(name)
 		f.Usage += " [$" + variable + "]"
 		if f.Annotations == nil {
 			f.Annotations = map[string][]string{}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,14 +14,10 @@ type durationFlag struct{ pflag.Value }
 
 func (d durationFlag) Set(text string) error { return d.Value.Set(setting.DaysToHours(text)) }
 
-var leadingZeros = regexp.MustCompile(`^([-+]?)0[0_]*(\d)`)
-
 // decimalFlag is an integer flag that reads 010 as ten. By itself, pflag reads it as octal.
 type decimalFlag struct{ pflag.Value }
 
-func (d decimalFlag) Set(text string) error {
-	return d.Value.Set(leadingZeros.ReplaceAllString(strings.TrimSpace(text), "$1$2"))
-}
+func (d decimalFlag) Set(text string) error { return d.Value.Set(setting.PlainInt(text)) }
 
 // wrapNumbers makes a durationFlag or a decimalFlag of every such flag of cmd and its subcommands.
 func wrapNumbers(cmd *cobra.Command) {

@@ -11,9 +11,14 @@ import (
 // Prefix begins the name of every variable.
 const Prefix = "CLATTER_"
 
+// Variable returns the variable of a flag: CLATTER_SECRET_FILE for secret-file.
+func Variable(flag string) string {
+	return Prefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
 // foreignVariable matches the entries of the environment, without the prefix, that are no settings.
 var foreignVariable = regexp.MustCompile(`^(LOCK|ELECTION|TOKEN)=` + // lock and elect set them
-	`|^(SQL\w*|DEBUG|GOLDEN|EXAMPLE_PROCESS|PROCEDURES_NODE|TWOPHASE_JOB|(\w+_)?TESTS?(_\w+)?)=` + // the project's tests
+	`|^(SQL\w*|DEBUG|GOLDEN|EXAMPLE_PROCESS|TWOPHASE_JOB|(\w+_)?TESTS?(_\w+)?)=` + // the project's tests
 	`|^(\w+_)?(SERVICE_(HOST=|PORT)|PORT_\d+_|PORT=\w+://)`) // a Kubernetes Service named clatter
 
 // Unknown yields each variable with the Prefix that is not among known, and the one that was
@@ -35,16 +40,6 @@ func Unknown(known []string) iter.Seq2[string, string] {
 			}
 		}
 	}
-}
-
-// FirstSet returns the first of the names, which have no prefix, whose variable is set, even if it is empty.
-func FirstSet(names ...string) string {
-	for _, name := range names {
-		if _, set := os.LookupEnv(Prefix + name); set {
-			return name
-		}
-	}
-	return ""
 }
 
 // synonyms are the words that other programs have for our settings.

@@ -52,6 +52,13 @@ func Int(text string) (int, error) {
 	return n, nil
 }
 
+var leadingZeros = regexp.MustCompile(`^([-+]?)0[0_]*(\d)`)
+
+// PlainInt rewrites a number for strconv.ParseInt with the base 0, which would read 010 as octal.
+func PlainInt(text string) string {
+	return leadingZeros.ReplaceAllString(strings.TrimSpace(text), "$1$2")
+}
+
 var leadingDays = regexp.MustCompile(`^([-+]?[0-9.]+)d(.*)$`)
 
 // DaysToHours rewrites a duration such as 7d or 2d12h for time.ParseDuration. A day has 24 hours.
