@@ -13,7 +13,7 @@ import (
 )
 
 // ConfigFromEnv returns the configuration that "clatter agent" would take from the environment:
-// CLATTER_JOIN, CLATTER_EXPECT, CLATTER_SECRET_FILE and the others of docs/configuration.md. As there,
+// CLATTER_JOIN, CLATTER_EXPECT, CLATTER_SECRET_FILE and the others of docs/settings.md. As there,
 // Listen is "127.0.0.1:7946" by default. Logger is set only by CLATTER_LOG_LEVEL or CLATTER_LOG_FORMAT.
 //
 // The error has a *[ConfigError] for each variable that cannot be read; [Start] checks the result as

@@ -68,6 +68,8 @@ func TestAnAgentNamesTheFlagsThatAreWrong(t *testing.T) {
 		{"", "--voters=2 --expect=-1", "or 0 to join only; --voters: 2: use an odd number"},
 		{"", "--label=ssd --finalize-after=10 --log-level=loud", "or manual; --label \"ssd\": use key=value; --log-level"},
 		{"", "--addr=127.0.0.1:1", "use --listen for its own address"},
+		{"", "--session-ttl=1s", "--session-ttl: 1s: "},
+		{"CLATTER_SESSION_TTL=10", "", `CLATTER_SESSION_TTL="10": use a number with a unit`},
 		{"", "--http=8080", "--http"},
 		{"CLATTER_DIR=", "", "CLATTER_DIR is empty"},
 		{"CLATTER_JOIN=", "--expect=3", "--join: all elements are empty"},

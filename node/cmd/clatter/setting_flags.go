@@ -12,7 +12,7 @@ import (
 func addSettingFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	for _, row := range configtable.Rows {
-		if row.Shared {
+		if row.Shared || row.Flag == "" {
 			continue
 		}
 		if row.Kind.Type == "stringArray" {

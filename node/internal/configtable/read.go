@@ -79,6 +79,9 @@ func SetDefaults[Config any](cfg *Config) error {
 func Read[Config any](cfg *Config, flags map[string][]string) (in *Inputs, faults []Fault) {
 	in = &Inputs{given: map[string]source{}}
 	for _, r := range Rows {
+		if r.Flag == "" {
+			continue
+		}
 		name, texts := "--"+r.Flag, flags[r.Flag]
 		if len(texts) == 0 {
 			name, texts = r.Variable(), r.fromEnv()

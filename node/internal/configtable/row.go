@@ -1,5 +1,6 @@
 // Package configtable lists the settings of a node.Config, and reads them from flags and variables.
-// node.ConfigFromEnv and "clatter agent" both use it, so a setting means the same to both.
+// node.ConfigFromEnv and "clatter agent" both use it, so a setting means the same to both, and a test
+// writes docs/settings.md from it.
 //
 // Package node imports this one, so rows name their fields, and Read sets them by reflection.
 package configtable
@@ -14,10 +15,12 @@ import (
 // A Row is one setting.
 type Row struct {
 	Field   string // its path in node.Config, such as "Backups.Keep.Last"
-	Flag    string // without dashes
+	Flag    string // without dashes; "" if the field only takes Go code
 	Kind    Kind
 	Default string // the flag's default; "" leaves the field zero
 	Help    string // for --help; a word in backquotes names the flag's value
+	Unset   string // the default as the manual words it, if Default does not say enough
+	Meaning string // for the manual, in whole sentences
 
 	// Shared says that every command has the flag, because it is needed to connect.
 	Shared bool
@@ -48,7 +51,9 @@ func find(matches func(Row) bool) Row {
 // Variables returns the names of all variables, without their prefix.
 func Variables() (names []string) {
 	for _, r := range Rows {
-		names = append(names, strings.TrimPrefix(r.Variable(), setting.Prefix))
+		if r.Flag != "" {
+			names = append(names, strings.TrimPrefix(r.Variable(), setting.Prefix))
+		}
 	}
 	return names
 }

@@ -1,0 +1,21 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node/internal/configtable"
+)
+
+func TestTheDefaultsOfTheSettingsAreThoseOfTheZeroConfig(t *testing.T) {
+	var flags Config
+	require.NoError(t, configtable.SetDefaults(&flags))
+	flags.Listen = ""       // an agent needs a port that others know
+	flags.FinalizeAfter = 0 // package consensus fills it in
+	require.Equal(t, Config{}.withDefaults(), flags.withDefaults())
+
+	lan, wan := Config{}.withDefaults().SessionTTL, Config{Pace: WAN}.withDefaults().SessionTTL
+	require.Equal(t, fmt.Sprintf("`%v`; `%v` at WAN pace", lan, wan), configtable.Lookup("session-ttl").Unset)
+}
