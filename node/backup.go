@@ -2,13 +2,9 @@ package node
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -18,35 +14,13 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
-// A backup is one line of text for people and programs, the state, and the SHA-256 of both.
-//
-//	clatter backup 1 {"cluster":"orders","index":812,"revision":355,"time":"2026-03-01T04:00:00Z","bytes":70312}
-const backupMagic = "clatter backup 1 "
-
-// backupHead is the JSON of the first line.
-type backupHead struct {
-	Cluster  string    `json:"cluster"`
-	Index    uint64    `json:"index"` // of the last entry of the log that is in it
-	Revision uint64    `json:"revision"`
-	Time     time.Time `json:"time"`
-	Bytes    int64     `json:"bytes"` // of the state
-
-	// Version is the cluster version of the state, for people. It is left out for version 1.
-	Version int `json:"version,omitempty"`
-}
-
-const (
-	maxBackupHead = 4 << 10  // bytes of the first line
-	maxBackup     = 16 << 30 // bytes of the state; the cluster accepts 8 GiB
-	backupChunk   = 1 << 20  // bytes between two looks at ctx
-
-	// restoreLease is the TTL of the session that a backup is brought in under. What has
-	// come of it so far goes with that, and a change of leader must not cost the whole way.
-	restoreLease = time.Minute
-)
+// restoreLease is the TTL of the session that a backup is brought in under. What has
+// come of it so far goes with that, and a change of leader must not cost the whole way.
+const restoreLease = time.Minute
 
 // BackupError says why something is no backup that can be restored: it is truncated, damaged,
 // followed by other data, of another format, or no backup at all. Nothing was sent. It Is [consensus.ErrInvalid].
@@ -57,6 +31,15 @@ func (e *BackupError) Error() string { return "no backup that can be restored: "
 
 // Is makes the error an ErrInvalid.
 func (e *BackupError) Is(target error) bool { return target == consensus.ErrInvalid }
+
+// loadBackup is backupfile.Load with the public error.
+func loadBackup(r io.Reader) (backupfile.Head, *machine.Machine, error) {
+	head, m, err := backupfile.Load(r)
+	if reason, ok := errors.AsType[backupfile.Invalid](err); ok {
+		err = &BackupError{string(reason)}
+	}
+	return head, m, err
+}
 
 // ErrOvertaken reports a restore during which another one has begun. Nothing of it has happened.
 var ErrOvertaken = errors.New("another restore has begun")
@@ -77,70 +60,11 @@ func (a *Admin) Snapshot(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return fmt.Errorf("snapshot: %w: there is nothing to write to", consensus.ErrInvalid)
 	}
-	out := &backupWriter{ctx: ctx, to: w, sum: sha256.New()}
-	err := a.node.engine.Client().CopyTo(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
-		out.head = backupHead{Cluster: a.node.cluster, Index: index, Revision: uint64(rev), Time: time.Now().UTC(), Bytes: size}
-		return out, nil
-	})
-	if err == nil {
-		err = out.finish()
-	}
-	if err != nil {
+	if _, err := backupfile.Write(ctx, w, a.node.cluster, time.Time{}, a.node.engine.Client().CopyTo); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	a.node.audit(ctx, audit.Backup, "")
 	return nil
-}
-
-// backupWriter puts the first line before a state, and the checksum after it. It looks at ctx between
-// parts, because the destination may be slow.
-type backupWriter struct {
-	ctx   context.Context
-	to    io.Writer
-	head  backupHead
-	sum   hash.Hash
-	begun bool
-}
-
-func (w *backupWriter) Write(state []byte) (n int, err error) {
-	both := io.MultiWriter(w.to, w.sum)
-	if !w.begun {
-		w.begun = true
-		if v, err := command.VersionOf(state); err == nil && v > version.First {
-			w.head.Version = int(v)
-		}
-		line, err := json.Marshal(w.head)
-		if err != nil {
-			return 0, err
-		}
-		if _, err := fmt.Fprintf(both, "%s%s\n", backupMagic, line); err != nil {
-			return 0, err
-		}
-	}
-	for part := range slices.Chunk(state, backupChunk) {
-		if w.ctx.Err() != nil {
-			return n, context.Cause(w.ctx)
-		}
-		if _, err := both.Write(part); err != nil {
-			return n, err
-		}
-		n += len(part)
-	}
-	return n, nil
-}
-
-func (w *backupWriter) finish() error {
-	_, err := w.to.Write(w.sum.Sum(nil))
-	return err
-}
-
-// writeBackup writes the backup of a state that is in memory.
-func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte) error {
-	out := &backupWriter{ctx: ctx, to: w, head: head, sum: sha256.New()}
-	if _, err := out.Write(state); err != nil {
-		return err
-	}
-	return out.finish()
 }
 
 // Restore brings what [Admin.Snapshot] has written to r into this cluster, which may be the

@@ -3,18 +3,17 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // BackupStatus is what a voter or standby knows about the automatic backups. Nodes other than the
@@ -84,23 +83,7 @@ func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 
 // writeLocalBackup writes a backup of what this node's replica has applied.
 func (n *Node) writeLocalBackup(ctx context.Context, w io.Writer, taken time.Time) (index uint64, err error) {
-	return n.writeBackupOf(ctx, w, taken, n.engine.LocalState().Copy)
-}
-
-// copyTarget returns the writer for a state of that index, revision and size.
-type copyTarget = func(index uint64, rev command.Rev, size int64) (io.Writer, error)
-
-// writeBackupOf writes a backup of the state that source supplies, and returns its log index.
-func (n *Node) writeBackupOf(ctx context.Context, w io.Writer, taken time.Time, source func(context.Context, copyTarget) error) (uint64, error) {
-	out := &backupWriter{ctx: ctx, to: w, sum: sha256.New()}
-	err := source(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
-		out.head = backupHead{Cluster: n.cluster, Index: index, Revision: uint64(rev), Time: taken.UTC(), Bytes: size}
-		return out, nil
-	})
-	if err != nil {
-		return 0, err
-	}
-	return out.head.Index, out.finish()
+	return backupfile.Write(ctx, w, n.cluster, taken, n.engine.LocalState().Copy)
 }
 
 // loadStoredBackup decodes a backup, and tells damage from other reasons not to restore it.

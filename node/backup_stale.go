@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -25,7 +26,7 @@ func (a *Admin) SnapshotStale(ctx context.Context, w io.Writer) error {
 	}
 	from, err := a.node.newestReplica(ctx)
 	if err == nil {
-		_, err = a.node.writeBackupOf(ctx, w, time.Now(), func(ctx context.Context, to copyTarget) error {
+		_, err = backupfile.Write(ctx, w, a.node.cluster, time.Now(), func(ctx context.Context, to backupfile.Target) error {
 			return a.node.engine.LocalState().Fetch(ctx, from, to)
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // Recovered says how far the backup that [Recover] wrote goes.
@@ -69,8 +70,7 @@ func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
 	}
-	head := backupHead{Cluster: state.Cluster, Index: state.Index, Revision: uint64(state.Rev), Time: time.Now().UTC(), Bytes: int64(len(state.State))}
-	if err := writeBackup(ctx, w, head, state.State); err != nil {
+	if _, err := backupfile.Write(ctx, w, state.Cluster, time.Now(), backupfile.InMemory(state.Index, state.Rev, state.State)); err != nil {
 		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
 	}
 	return Recovered{Cluster: state.Cluster, Term: state.Term, Index: state.Index, LeftOut: (*LeftOut)(state.LeftOut)}, nil

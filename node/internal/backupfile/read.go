@@ -1,4 +1,4 @@
-package node
+package backupfile
 
 import (
 	"bufio"
@@ -23,15 +23,20 @@ const (
 	textAdvice = "a backup is binary, so copy it again without a text conversion, a terminal or a PowerShell redirection"
 )
 
-// loadBackup returns the first line of a backup and its decoded state. Errors are as for readWholeBackup.
-func loadBackup(r io.Reader) (backupHead, *machine.Machine, error) {
-	head, state, err := readWholeBackup(r)
+// Invalid says why an input is no backup that can be restored.
+type Invalid string
+
+func (e Invalid) Error() string { return string(e) }
+
+// Load returns the first line of a backup and its decoded state. Errors are as for readWhole.
+func Load(r io.Reader) (Head, *machine.Machine, error) {
+	head, state, err := readWhole(r)
 	if err != nil {
 		return head, nil, err
 	}
 	m, err := machine.Load(&state, head.Bytes) // each block is dropped once it is read
 	if err != nil {
-		return head, nil, &BackupError{err.Error()}
+		return head, nil, Invalid(err.Error())
 	}
 	return head, m, nil
 }
@@ -48,20 +53,20 @@ func (b *blocks) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// readWholeBackup returns the first line and the state of a backup, which may be compressed with gzip.
-// It reads r to its end. What is wrong with the backup is a *BackupError, other errors are those of r.
+// readWhole returns the first line and the state of a backup, which may be compressed with gzip.
+// It reads r to its end. What is wrong with the backup is an Invalid, other errors are those of r.
 // No error quotes the input, which may be a secret that was given by mistake.
-func readWholeBackup(r io.Reader) (head backupHead, _ net.Buffers, _ error) {
-	in := bufio.NewReaderSize(r, maxBackupHead)
+func readWhole(r io.Reader) (head Head, _ net.Buffers, _ error) {
+	in := bufio.NewReaderSize(r, maxHead)
 	start, err := peek(in, len(gzipMagic))
 	if err != nil {
 		return head, nil, err
 	}
 	compressed := string(start) == gzipMagic
 	if compressed {
-		in = bufio.NewReaderSize(&gunzip{in: in}, maxBackupHead)
+		in = bufio.NewReaderSize(&gunzip{in: in}, maxHead)
 	}
-	line, head, err := readBackupHead(in, compressed)
+	line, head, err := readHead(in, compressed)
 	if err != nil {
 		return head, nil, err
 	}
@@ -75,52 +80,52 @@ func readWholeBackup(r io.Reader) (head backupHead, _ net.Buffers, _ error) {
 	}
 	switch {
 	case endsEarly(err) && n < head.Bytes:
-		return head, nil, &BackupError{fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes)}
+		return head, nil, Invalid(fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes))
 	case endsEarly(err):
-		return head, nil, &BackupError{"it is truncated: it ends in its checksum"}
+		return head, nil, Invalid("it is truncated: it ends in its checksum")
 	case err != nil:
 		return head, nil, err
 	}
-	rest, err := peek(in, len(backupMagic)+16)
+	rest, err := peek(in, len(magic)+16)
 	switch intact := bytes.Equal(want, sum.Sum(nil)); {
 	case err != nil:
 		return head, nil, err
 	case !intact && len(rest) > 0:
-		return head, nil, &BackupError{fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice)}
+		return head, nil, Invalid(fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice))
 	case !intact:
-		return head, nil, &BackupError{fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes)}
+		return head, nil, Invalid(fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes))
 	case len(rest) > 0:
 		return head, nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
 	}
 	return head, state.Buffers, nil
 }
 
-// readBackupHead reads the first line.
-func readBackupHead(in *bufio.Reader, compressed bool) (line []byte, head backupHead, err error) {
-	start, err := peek(in, maxBackupHead)
+// readHead reads the first line.
+func readHead(in *bufio.Reader, compressed bool) (line []byte, head Head, err error) {
+	start, err := peek(in, maxHead)
 	if err != nil {
 		return nil, head, err
 	}
-	if !bytes.HasPrefix(start, []byte(backupMagic)) {
+	if !bytes.HasPrefix(start, []byte(magic)) {
 		reason := notABackup(start)
 		if compressed {
 			reason = "after gzip decompression, " + reason
 		}
-		return nil, head, &BackupError{reason}
+		return nil, head, Invalid(reason)
 	}
 	end := bytes.IndexAny(start, "\r\n")
 	switch {
-	case end < 0 && len(start) < maxBackupHead:
-		return nil, head, &BackupError{"it is truncated: it ends in its first line"}
+	case end < 0 && len(start) < maxHead:
+		return nil, head, Invalid("it is truncated: it ends in its first line")
 	case end < 0:
-		return nil, head, &BackupError{fmt.Sprintf("its first line is longer than %d bytes", maxBackupHead)}
+		return nil, head, Invalid(fmt.Sprintf("its first line is longer than %d bytes", maxHead))
 	case start[end] == '\r':
-		return nil, head, &BackupError{"its line endings were converted to CRLF or CR; " + textAdvice}
+		return nil, head, Invalid("its line endings were converted to CRLF or CR; " + textAdvice)
 	}
 	line = bytes.Clone(start[:end+1])
-	text := line[len(backupMagic):]
-	if err := json.Unmarshal(text, &head); err != nil || head.Bytes <= 0 || head.Bytes > maxBackup {
-		return nil, head, &BackupError{fmt.Sprintf("its first line is damaged, or it has more than %d bytes", int64(maxBackup))}
+	text := line[len(magic):]
+	if err := json.Unmarshal(text, &head); err != nil || head.Bytes <= 0 || head.Bytes > maxState {
+		return nil, head, Invalid(fmt.Sprintf("its first line is damaged, or it has more than %d bytes", int64(maxState)))
 	}
 	_, err = in.Discard(len(line))
 	return line, head, err
@@ -139,10 +144,10 @@ func endsEarly(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err,
 
 // trailingData describes what follows a valid backup of the given size.
 func trailingData(rest []byte, size int64) error {
-	if bytes.Contains(rest, []byte(backupMagic)) || bytes.HasPrefix(rest, []byte(gzipMagic)) {
-		return &BackupError{fmt.Sprintf("it has trailing data: a second backup follows the first, which has %d bytes; restore from a file that holds only one", size)}
+	if bytes.Contains(rest, []byte(magic)) || bytes.HasPrefix(rest, []byte(gzipMagic)) {
+		return Invalid(fmt.Sprintf("it has trailing data: a second backup follows the first, which has %d bytes; restore from a file that holds only one", size))
 	}
-	return &BackupError{fmt.Sprintf("it has trailing data after a valid backup of %d bytes; cut it to that length", size)}
+	return Invalid(fmt.Sprintf("it has trailing data after a valid backup of %d bytes; cut it to that length", size))
 }
 
 // foreignFormats are what a backup may have been packed or converted into, by their signatures.
@@ -184,13 +189,13 @@ var foreignFormats = []struct {
 	{0, "\x00c\x00l\x00a", "UTF-16 text", textAdvice},
 }
 
-// notABackup says what an input is that does not start with backupMagic.
+// notABackup says what an input is that does not start with magic.
 func notABackup(start []byte) string {
 	text := string(start)
 	switch {
 	case text == "":
 		return "it is empty"
-	case strings.HasPrefix(backupMagic, text):
+	case strings.HasPrefix(magic, text):
 		return "it is truncated: it ends in its first line"
 	}
 	for _, f := range foreignFormats {
@@ -198,13 +203,13 @@ func notABackup(start []byte) string {
 			return "it is " + f.what + "; " + f.remedy
 		}
 	}
-	if at := strings.Index(text, backupMagic); at > 0 {
+	if at := strings.Index(text, magic); at > 0 {
 		return fmt.Sprintf("%d bytes of other data precede the backup; remove them", at)
 	}
-	return fmt.Sprintf("it does not begin with %q", backupMagic)
+	return fmt.Sprintf("it does not begin with %q", magic)
 }
 
-// gunzip decompresses a gzip file of any number of members. Its errors are a *BackupError for a
+// gunzip decompresses a gzip file of any number of members. Its errors are an Invalid for a
 // damaged file, and otherwise those of in.
 type gunzip struct {
 	in       *bufio.Reader
@@ -239,7 +244,7 @@ func (g *gunzip) nextMember() error {
 	case len(next) == 0:
 		return io.EOF
 	case !bytes.HasPrefix(next, []byte(gzipMagic)):
-		return &BackupError{"it has trailing data after the end of its gzip stream"}
+		return Invalid("it has trailing data after the end of its gzip stream")
 	}
 	if err := g.member.Reset(g.in); err != nil {
 		return gzipError(err)
@@ -249,14 +254,14 @@ func (g *gunzip) nextMember() error {
 	return nil
 }
 
-// gzipError turns an error that is the fault of the file into a *BackupError.
+// gzipError turns an error that is the fault of the file into an Invalid.
 func gzipError(err error) error {
 	_, corrupt := errors.AsType[flate.CorruptInputError](err)
 	switch {
 	case endsEarly(err):
-		return &BackupError{"it is a truncated gzip file"}
+		return Invalid("it is a truncated gzip file")
 	case corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum):
-		return &BackupError{"it is a damaged gzip file: " + err.Error()}
+		return Invalid("it is a damaged gzip file: " + err.Error())
 	}
 	return err
 }

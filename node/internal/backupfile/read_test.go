@@ -1,4 +1,4 @@
-package node
+package backupfile
 
 import (
 	"archive/tar"
@@ -6,23 +6,27 @@ import (
 	"bytes"
 	"compress/gzip"
 	"compress/zlib"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"io"
 	"slices"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 )
 
 func sampleBackup(t *testing.T) (file, state []byte) {
 	t.Helper()
 	var b bytes.Buffer
 	state = machine.New().Encode()
-	require.NoError(t, writeBackup(t.Context(), &b, backupHead{Cluster: "orders", Bytes: int64(len(state))}, state))
+	_, err := Write(t.Context(), &b, "orders", time.Now(), InMemory(0, 0, state))
+	require.NoError(t, err)
 	return b.Bytes(), state
 }
 
@@ -37,7 +41,7 @@ func packedBy(t testing.TB, data []byte, open func(io.Writer) (io.Writer, io.Clo
 }
 
 func readBackup(r io.Reader) ([]byte, error) {
-	_, state, err := readWholeBackup(r)
+	_, state, err := readWhole(r)
 	return slices.Concat(state...), err
 }
 
@@ -58,7 +62,7 @@ func TestAGzipBackupIsReadWhateverItsMembers(t *testing.T) {
 	}
 }
 
-func TestRestoreNamesWhatIsWrongWithItsInput(t *testing.T) {
+func TestLoadNamesWhatIsWrongWithItsInput(t *testing.T) {
 	file, _ := sampleBackup(t)
 	zipped := gzipOf(t, file)
 	tarred := packedBy(t, file, func(w io.Writer) (io.Writer, io.Closer) {
@@ -113,9 +117,8 @@ func TestRestoreNamesWhatIsWrongWithItsInput(t *testing.T) {
 		{utf16, "UTF-16"},
 		{[]byte(string(bytes.Runes(file))), "converted as text"},
 	} {
-		// This Admin has no node, so nothing can have been sent.
-		err := new(Admin).Restore(t.Context(), bytes.NewReader(test.input))
-		require.ErrorAs(t, err, new(*BackupError), "input %d", i)
+		_, _, err := Load(bytes.NewReader(test.input))
+		require.ErrorAs(t, err, new(Invalid), "input %d", i)
 		require.ErrorContains(t, err, test.want, "input %d", i)
 	}
 }
@@ -134,4 +137,65 @@ func TestABackupIsNotAcceptedBeforeTheEndOfItsInput(t *testing.T) {
 		_, err := readBackup(bytes.NewReader(zipped[:n]))
 		require.ErrorContains(t, err, "truncated gzip file", "after %d of %d bytes", n, len(zipped))
 	}
+}
+
+func TestADamagedBackupIsRefusedWhereverTheDamageIs(t *testing.T) {
+	whole, state := sampleBackup(t)
+	require.Equal(t, "clatter backup 1 {\"cluster\":\"orders\",", string(whole[:37]), "people know it by its first line")
+	got, err := readBackup(iotest.OneByteReader(bytes.NewReader(whole)))
+	require.NoError(t, err)
+	require.Equal(t, state, got)
+	for i := range whole {
+		_, err := readBackup(bytes.NewReader(whole[:i]))
+		require.IsType(t, Invalid(""), err, "cut to %d bytes", i)
+		flipped := bytes.Clone(whole)
+		flipped[i] ^= 0x20
+		_, err = readBackup(bytes.NewReader(flipped))
+		require.IsType(t, Invalid(""), err, "byte %d of %d is another", i, len(whole))
+	}
+	broken := errors.New("the disk is gone")
+	for _, n := range []int64{0, 10, 200} {
+		_, err = readBackup(io.MultiReader(io.LimitReader(bytes.NewReader(whole), n), iotest.ErrReader(broken)))
+		require.ErrorIs(t, err, broken, "what is wrong with the reader says nothing of the backup")
+	}
+}
+
+// FuzzBackup: a file is read as the backup that it says it is, or refused as Invalid, and
+// costs memory in proportion to its length. Whether the checksum is made right is part of
+// the input, because otherwise nothing before it would ever be reached.
+func FuzzBackup(f *testing.F) {
+	var whole bytes.Buffer
+	_, err := Write(f.Context(), &whole, "c", time.Now(), InMemory(7, 0, []byte("state")))
+	require.NoError(f, err)
+	f.Add(whole.Bytes(), false)
+	f.Add(whole.Bytes()[:whole.Len()-sha256.Size], true)
+	f.Add([]byte(magic+`{"bytes":17179869184}`+"\n"), true)
+	f.Add([]byte(magic+`{"bytes":-1}`+"\n"), true)
+	f.Add([]byte("\n"), false)
+	f.Add(gzipOf(f, whole.Bytes()), false)
+	f.Add([]byte(gzipMagic+"\x08\x04\x00\x00\x00\x00\x00\x00\xff\xff"), false)
+	f.Fuzz(func(t *testing.T, b []byte, sealed bool) {
+		if sealed {
+			sum := sha256.Sum256(b)
+			b = append(bytes.Clone(b), sum[:]...)
+		}
+		var state []byte
+		var err error
+		input, size := b, len(b)
+		if z, err := gzip.NewReader(bytes.NewReader(input)); err == nil {
+			b, _ = io.ReadAll(z) // as much as can be decompressed
+		}
+		if bytes.HasPrefix(input, []byte(gzipMagic)) {
+			size += len(b) + 1<<10 // the decompressor has a window, and a header field of up to 64 KiB
+		}
+		hostile.Bounded(t, size, func() { state, err = readBackup(bytes.NewReader(input)) })
+		if err != nil {
+			require.IsType(t, Invalid(""), err)
+			return
+		}
+		at := bytes.IndexByte(b, '\n') + 1
+		require.Equal(t, b[at:at+len(state)], state)
+		sum := sha256.Sum256(b[:at+len(state)])
+		require.Equal(t, sum[:], b[at+len(state):])
+	})
 }
