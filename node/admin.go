@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
@@ -181,8 +182,8 @@ func (a *Admin) Remove(ctx context.Context, node string) error {
 
 // changeRole checks the name of a node, calls do for it, and logs the act.
 func (a *Admin) changeRole(ctx context.Context, act audit.Act, node string, do func(context.Context, string) error) error {
-	if !nameForm.MatchString(node) {
-		return fmt.Errorf("node %.64q: %w: a name has the form %s", node, consensus.ErrInvalid, nameForm)
+	if !address.NameForm.MatchString(node) {
+		return fmt.Errorf("node %.64q: %w: a name has the form %s", node, consensus.ErrInvalid, address.NameForm)
 	}
 	return a.node.audited(ctx, act, node, do(ctx, node))
 }

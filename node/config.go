@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/placeholder"
@@ -236,10 +236,6 @@ type ConfigError struct {
 // Error names the field.
 func (e *ConfigError) Error() string { return "config: " + e.Field + ": " + e.Reason }
 
-// nameForm is what nodes and clusters may be called. Names stand in certificates and file
-// names, and in gossip, where '#' parts them from the boot.
-var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-
 // withDefaults fills what is empty and can be filled without looking outside.
 func (c Config) withDefaults() Config {
 	if c.Cluster == "" {
@@ -276,10 +272,10 @@ func (c *Config) check() error {
 	bad := func(field, format string, args ...any) {
 		errs = append(errs, &ConfigError{Field: field, Reason: fmt.Sprintf(format, args...)})
 	}
-	if c.Name != "" && !nameForm.MatchString(c.Name) {
+	if c.Name != "" && !address.NameForm.MatchString(c.Name) {
 		bad("Name", "%s: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", display.Quote(c.Name))
 	}
-	if !nameForm.MatchString(c.Cluster) {
+	if !address.NameForm.MatchString(c.Cluster) {
 		bad("Cluster", "%s: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", display.Quote(c.Cluster))
 	} else if strings.Contains(c.Cluster+".", "..") { // certificates have it as a host
 		bad("Cluster", "%s: put something after each '.'", display.Quote(c.Cluster))
@@ -365,7 +361,7 @@ func (c *Config) checkTLS(bad func(field, format string, args ...any)) {
 	case c.TLS == nil && c.PeerName != nil:
 		bad("PeerName", "TLS is not set: without it the certificates are made from the secret")
 	case c.TLS == nil:
-	case c.Name == "" && nameForm.MatchString(name):
+	case c.Name == "" && address.NameForm.MatchString(name):
 		c.Name = name
 	case c.Name != name:
 		bad("Name", "%s: the certificate is of %s", display.Quote(c.Name), display.Quote(name))

@@ -2,22 +2,19 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wait"
+	"github.com/clatter-go/clatter/node/internal/datadir"
 )
 
 // environmentEvery is how often a node checks that it still has its address and its data directory.
@@ -84,8 +81,8 @@ func (n *Node) watchEnvironment(cfg *Config, env seam.Env) {
 		}
 	}
 	if dir, err := filepath.Abs(cfg.Dir); err == nil && cfg.Dir != "" && env.FS == vfs.OS() {
-		lock, _ := os.Stat(filepath.Join(dir, lockFile))
-		e.checking.Go(func() { e.dir.watch(ctx, log, "data directory", func() error { return n.checkDir(dir, lock) }) })
+		check := datadir.Checker(dir, n.hasLog)
+		e.checking.Go(func() { e.dir.watch(ctx, log, "data directory", check) })
 	}
 }
 
@@ -108,25 +105,6 @@ func checkAddress(ip netip.Addr) error {
 	}
 	return fmt.Errorf("the advertised address %v is no longer an address of this machine, which now has %v: "+
 		"restart the node, after updating Listen and Advertise if they name the old address", ip, own[:min(len(own), 4)])
-}
-
-// checkDir reports that a restart would not find the node's files. lock is its lock file as it was at the start.
-func (n *Node) checkDir(dir string, lock fs.FileInfo) error {
-	missing := func(path ...string) bool {
-		_, err := os.Stat(filepath.Join(dir, filepath.Join(path...)))
-		return errors.Is(err, fs.ErrNotExist)
-	}
-	now, err := os.Stat(filepath.Join(dir, lockFile))
-	lost := missing(identityFile) || err == nil && lock != nil && !os.SameFile(lock, now)
-	if !lost && n.hasLog() {
-		files, err := os.ReadDir(filepath.Join(dir, consensusDir, "raft"))
-		lost = missing(consensusDir, "identity") || errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0
-	}
-	if !lost {
-		return nil
-	}
-	return fmt.Errorf("the files in %s were deleted, moved or replaced, so a restart loses this node's state: "+
-		"save a backup now, and then restart the affected nodes one at a time", display.Text(dir))
 }
 
 func (n *Node) hasLog() bool {

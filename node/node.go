@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -35,6 +34,7 @@ import (
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/archive"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/datadir"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
@@ -112,11 +112,11 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	id, err := claim(env.FS, cfg.Dir, cfg.Name)
+	id, err := datadir.Claim(env.FS, cfg.Dir, cfg.Name)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, secrets: secrets, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
+	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.Lock, secrets: secrets, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
 	cfg.Logger = slog.New(delayHandler{cfg.Logger.Handler(), &n.started})
 	record := n.metrics
 	if env.NoMetrics {
@@ -125,7 +125,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: record, Version: n.clusterVersion, Audit: n.audit, Logger: cfg.Logger})
 	n.departure.init(cfg)
 	n.scrapes.turn = make(chan struct{}, 1)
-	if id.fresh {
+	if id.Fresh {
 		err = cfg.checkFounding()
 	}
 	if err != nil {
@@ -144,13 +144,13 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 
 // start builds the rooms from the ground up. What is built when it returns an error, stop
 // takes down.
-func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity) (err error) {
+func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.Identity) (err error) {
 	backupKeys, err := cfg.Backups.keys()
 	if err != nil {
 		return err
 	}
 	// Read before the socket opens, so that no peer sees this node without its cluster.
-	clusterID, err := consensus.StoredCluster(id.files, cfg.consensusPath())
+	clusterID, err := consensus.StoredCluster(id.Files, datadir.ConsensusPath(cfg.Dir))
 	if err != nil {
 		return fmt.Errorf("start consensus: %w", err)
 	}
@@ -168,7 +168,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity)
 	}
 	startMembers := membership.Start
 	if observe := operator.Observer(ctx); observe != nil {
-		startMembers, n.departure.observer, id.again = observe, true, false
+		startMembers, n.departure.observer, id.Again = observe, true, false
 	}
 	n.members, err = startMembers(ctx, membership.Config{
 		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, TraceSeeds: true, Pace: cfg.Pace.gossip(),
@@ -188,7 +188,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity)
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
 	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
-	if id.again {
+	if id.Again {
 		n.succeed(cfg.Logger)
 	}
 	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
@@ -204,11 +204,11 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity)
 	return nil
 }
 
-// deciding gives consensus a directory of its own in Dir. claim looks into that at the next start:
+// deciding gives consensus a directory of its own in Dir. datadir.Claim looks into that at the next start:
 // a node that has a cluster there never founds another one.
-func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config {
+func (n *Node) deciding(cfg Config, env seam.Env, id datadir.Identity) consensus.Config {
 	return consensus.Config{
-		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
+		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.Files, Dir: datadir.ConsensusPath(cfg.Dir),
 		Transport: n.wire, Roster: roster{n.members, &n.host.Note}, Barred: n.obstacles, OnLeader: n.leaderObserver(cfg.Logger), Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access, Seeded: cfg.seeded(),
@@ -216,14 +216,6 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10, JoinComplete: cfg.JoinComplete,
 		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
 	}
-}
-
-// consensusPath is the directory of package consensus, or "" if nothing is kept on disk.
-func (c *Config) consensusPath() string {
-	if c.Dir == "" {
-		return ""
-	}
-	return filepath.Join(c.Dir, consensusDir)
 }
 
 // succeed opens the node's session without being asked. That ends the session of the
@@ -236,6 +228,14 @@ func (n *Node) succeed(log *slog.Logger) {
 		}
 	})
 }
+
+// ErrDirInUse means that another node, in this process or another, has the directory.
+var ErrDirInUse = datadir.ErrInUse
+
+// ErrNameTaken means that the directory belongs to a node of another name, or that
+// another living node of the cluster has the name: the peers then do not let this one
+// in, and [Node.Ready] says so, with the address of the first, when its ctx ends.
+var ErrNameTaken = datadir.ErrNameTaken
 
 // ErrRefused reports that the nodes this one was to join do not let it in.
 var ErrRefused = errors.New("refused")

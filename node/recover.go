@@ -2,18 +2,15 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"log/slog"
-	"path/filepath"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node/internal/backupfile"
+	"github.com/clatter-go/clatter/node/internal/datadir"
 )
 
 // Recovered says how far the backup that [Recover] wrote goes.
@@ -66,7 +63,7 @@ func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
 	if files == nil {
 		files = vfs.OS()
 	}
-	state, err := salvage(ctx, files, dir)
+	state, err := datadir.Salvage(ctx, files, dir)
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
 	}
@@ -74,31 +71,4 @@ func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
 		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
 	}
 	return Recovered{Cluster: state.Cluster, Term: state.Term, Index: state.Index, LeftOut: (*LeftOut)(state.LeftOut)}, nil
-}
-
-// salvage reads a directory that no node uses meanwhile, and makes none.
-func salvage(ctx context.Context, files vfs.FS, dir string) (*consensus.Salvaged, error) {
-	files, root, err := vfs.Confine(files, dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no node has run there: %w", err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = root.Close() }()
-	// Before the lock, which would leave a file of its own in any directory.
-	if _, err := files.Stat(filepath.Join(dir, identityFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no node has run there: %w", err)
-	} else if err != nil {
-		return nil, err
-	}
-	lock, err := files.Lock(filepath.Join(dir, lockFile))
-	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("%w: stop it first", ErrDirInUse)
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer lock.Close()
-	return consensus.Salvage(ctx, files, filepath.Join(dir, consensusDir), slog.New(slog.DiscardHandler))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node/internal/datadir"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
 )
 
@@ -51,13 +52,7 @@ func (c *Config) checkSecretKept(files vfs.FS) error {
 	if c.Dir == "" {
 		return nil
 	}
-	member := false
-	confined, root, err := vfs.Confine(files, c.Dir)
-	if err == nil {
-		member, err = holdsCluster(confined, c.Dir)
-		err = errors.Join(err, root.Close())
-	}
-	switch {
+	switch member, err := datadir.HoldsCluster(files, c.Dir); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("data directory %s: %w", c.Dir, err)
 	case member:

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"regexp"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 )
 
@@ -105,8 +105,6 @@ type PeerEvent struct {
 	Cause error
 }
 
-var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-
 // check finds all that is wrong with the configuration, not only the first.
 func (c *Config) check() error {
 	var errs []error
@@ -121,8 +119,8 @@ func (c *Config) check() error {
 	// Names end up in the URI of a certificate and in memberlist's name#boot: the form keeps
 	// both unambiguous.
 	for field, name := range map[string]string{"Name": c.Name, "Cluster": c.Cluster} {
-		if !nameForm.MatchString(name) {
-			errs = append(errs, fmt.Errorf("%s %q: want %v", field, name, nameForm))
+		if !address.NameForm.MatchString(name) {
+			errs = append(errs, fmt.Errorf("%s %q: want %v", field, name, address.NameForm))
 		}
 	}
 	// It is the host in that URI, and crypto/x509 reads none with an empty part.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 )
@@ -158,7 +159,7 @@ func (t *Transport) certificate(conn *quic.Conn) (identity.Node, error) {
 	switch {
 	case err != nil:
 		return n, fmt.Errorf("%w: %w", ErrIdentity, err)
-	case !nameForm.MatchString(n.Name): // only an authority of the user's can sign such a one
+	case !address.NameForm.MatchString(n.Name): // only an authority of the user's can sign such a one
 		return n, fmt.Errorf("the certificate is of %q, which no node is called: %w", n.Name, ErrIdentity)
 	case n.Name == t.cfg.Name:
 		return n, errSelf

@@ -1,16 +1,21 @@
 // Package address parses network addresses and lists of seeds as they come from flags, environment
-// variables and files.
+// variables and files. It also has the form of the names by which nodes are addressed.
 package address
 
 import (
 	"errors"
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/textfile"
 )
+
+// NameForm is what nodes and clusters may be called. Names stand in certificates and file
+// names, and in gossip, where '#' parts them from the boot.
+var NameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // ErrNoPort is the error of [HostPort] for a host alone.
 var ErrNoPort = errors.New("the port is missing: use host:port")

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"bytes"
@@ -18,25 +18,25 @@ func TestADamagedIdentityIsReportedAndNeverReplaced(t *testing.T) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, identityFile)
 		require.NoError(t, os.WriteFile(path, []byte(damage), 0o600))
-		_, err := claim(vfs.OS(), dir, "")
+		_, err := Claim(vfs.OS(), dir, "")
 		require.ErrorContains(t, err, path, "%q", damage)
 		b, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.Equal(t, damage, string(b))
-		_, err = claim(vfs.OS(), dir, "")
-		require.NotErrorIs(t, err, ErrDirInUse, "the lock is given back")
+		_, err = Claim(vfs.OS(), dir, "")
+		require.NotErrorIs(t, err, ErrInUse, "the lock is given back")
 	}
 }
 
 func TestBootsGrow(t *testing.T) {
 	dir, last := t.TempDir(), uint64(0)
 	for range 5 {
-		id, err := claim(vfs.OS(), dir, "n")
+		id, err := Claim(vfs.OS(), dir, "n")
 		require.NoError(t, err)
 		require.Greater(t, id.Boot, last)
-		require.Equal(t, last > 0, id.again)
+		require.Equal(t, last > 0, id.Again)
 		last = id.Boot
-		require.NoError(t, id.lock.Close())
+		require.NoError(t, id.Lock.Close())
 	}
 }
 
@@ -44,15 +44,15 @@ func TestBootsGrow(t *testing.T) {
 // changed origin another directory.
 func TestEachDamagedByteOfTheIdentityIsReported(t *testing.T) {
 	disk := vfs.NewMem()
-	id, err := claim(disk, "/data", "n1")
+	id, err := Claim(disk, "/data", "n1")
 	require.NoError(t, err)
-	require.NoError(t, id.lock.Close())
+	require.NoError(t, id.Lock.Close())
 	path := filepath.Join("/data", identityFile)
 	whole, err := vfs.ReadFile(disk, path)
 	require.NoError(t, err)
 	refused := func(b []byte, what string, at int) {
 		require.NoError(t, vfs.WriteFile(disk, path, b))
-		_, err := claim(disk, "/data", "")
+		_, err := Claim(disk, "/data", "")
 		var damaged *consensus.DamagedError
 		require.ErrorAs(t, err, &damaged, "%s at %d", what, at)
 		require.Equal(t, path, damaged.File)
@@ -73,7 +73,7 @@ func TestEachDamagedByteOfTheIdentityIsReported(t *testing.T) {
 		refused(slices.Insert(bytes.Clone(whole), at, ' '), "a space", at)
 	}
 	require.NoError(t, vfs.WriteFile(disk, path, whole))
-	again, err := claim(disk, "/data", "n1")
+	again, err := Claim(disk, "/data", "n1")
 	require.NoError(t, err)
 	require.Greater(t, again.Boot, id.Boot)
 	require.Equal(t, id.Origin, again.Origin)

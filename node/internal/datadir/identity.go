@@ -1,4 +1,5 @@
-package node
+// Package datadir knows the layout of a data directory, and the identity of the node that owns it.
+package datadir
 
 import (
 	"bytes"
@@ -15,19 +16,18 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-// ErrDirInUse means that another node, in this process or another, has the directory.
-var ErrDirInUse = errors.New("the directory is in use by another node")
+// Errors that package node exports.
+var (
+	ErrInUse     = errors.New("the directory is in use by another node")
+	ErrNameTaken = errors.New("the name is taken")
+)
 
-// ErrNameTaken means that the directory belongs to a node of another name, or that
-// another living node of the cluster has the name: the peers then do not let this one
-// in, and [Node.Ready] says so, with the address of the first, when its ctx ends.
-var ErrNameTaken = errors.New("the name is taken")
-
-// identity is what makes a node the same node at its next start.
-type identity struct {
+// Identity is what makes a node the same node at its next start.
+type Identity struct {
 	Name string `json:"name"`
 	Boot uint64 `json:"boot"` // grows with every start
 
@@ -37,11 +37,11 @@ type identity struct {
 
 	Sum uint32 `json:"sum"` // CRC32C of the fields above: a changed digit would be another node
 
-	fresh bool // there is no cluster in the directory, and none was begun
-	again bool // a node of this name may have run before
+	Fresh bool `json:"-"` // there is no cluster in the directory, and none was begun
+	Again bool `json:"-"` // a node of this name may have run before
 
-	files vfs.FS    // confined to the directory; nil without one
-	lock  io.Closer // releases the directory
+	Files vfs.FS    `json:"-"` // confined to the directory; nil without one
+	Lock  io.Closer `json:"-"` // releases the directory
 }
 
 const (
@@ -50,13 +50,13 @@ const (
 	consensusDir = "consensus" // what package consensus keeps
 )
 
-// claim takes the directory for this node and counts the start. Without a directory the
+// Claim takes the directory for this node and counts the start. Without a directory the
 // identity is random and new.
 //
 // The lock on the directory is what makes it belong to one process at a time. The cluster
 // relies on that: when a later start on the same directory speaks up, it ends the
 // sessions of the one before at once.
-func claim(files vfs.FS, dir, name string) (identity, error) {
+func Claim(files vfs.FS, dir, name string) (Identity, error) {
 	var boot [8]byte
 	rand.Read(boot[:])
 	if dir == "" {
@@ -64,39 +64,39 @@ func claim(files vfs.FS, dir, name string) (identity, error) {
 		if !again {
 			name = "node-" + hex.EncodeToString(boot[:4])
 		}
-		return identity{Name: name, Boot: freshBoot(), fresh: true, again: again, lock: io.NopCloser(nil)}, nil
+		return Identity{Name: name, Boot: freshBoot(), Fresh: true, Again: again, Lock: io.NopCloser(nil)}, nil
 	}
 	if err := files.MkdirAll(dir); err != nil {
-		return identity{}, fmt.Errorf("make the data directory %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("make the data directory %s: %w", dir, err)
 	}
 	files, lock, err := vfs.LockDir(files, dir, lockFile)
 	if errors.Is(err, vfs.ErrLocked) {
-		return identity{}, fmt.Errorf("data directory %s: %w: give each node its own", dir, ErrDirInUse)
+		return Identity{}, fmt.Errorf("data directory %s: %w: give each node its own", dir, ErrInUse)
 	}
 	if err != nil {
-		return identity{}, fmt.Errorf("lock the data directory %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("lock the data directory %s: %w", dir, err)
 	}
 	id, err := count(files, dir, name, hex.EncodeToString(boot[:4]))
 	if err != nil {
 		lock.Close()
-		return identity{}, err
+		return Identity{}, err
 	}
-	id.files, id.lock = files, lock
+	id.Files, id.Lock = files, lock
 	return id, nil
 }
 
 // count reads who the directory belongs to and writes the next boot, durably, before
 // anything of it is used. A boot that was used and then forgotten would be given to
 // another start, and peers could not tell the two apart.
-func count(files vfs.FS, dir, name, random string) (identity, error) {
+func count(files vfs.FS, dir, name, random string) (Identity, error) {
 	path := filepath.Join(dir, identityFile)
-	var id identity
+	var id Identity
 	switch b, err := vfs.ReadFile(files, path); {
 	case err == nil:
 		if id, err = parseIdentity(b); err != nil {
 			return id, &consensus.DamagedError{File: path, Reason: err.Error()}
 		}
-		id.again = true
+		id.Again = true
 	case !errors.Is(err, fs.ErrNotExist):
 		return id, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -112,7 +112,7 @@ func count(files vfs.FS, dir, name, random string) (identity, error) {
 	if err != nil {
 		return id, fmt.Errorf("data directory %s: %w", dir, err)
 	}
-	id.fresh = !member
+	id.Fresh = !member
 	// Not by the clock alone: it may have gone back since the last start, and a boot must grow.
 	id.Boot = max(id.Boot+1, freshBoot())
 	for id.Origin == 0 {
@@ -133,7 +133,7 @@ func count(files vfs.FS, dir, name, random string) (identity, error) {
 
 // parseIdentity refuses all but what count wrote, to the byte: JSON has many ways to say
 // the same, and damage must not find one of them.
-func parseIdentity(b []byte) (id identity, err error) {
+func parseIdentity(b []byte) (id Identity, err error) {
 	if err := json.Unmarshal(b, &id); err != nil {
 		return id, err
 	}
@@ -143,7 +143,7 @@ func parseIdentity(b []byte) (id identity, err error) {
 		return id, err
 	// A boot is microseconds of a clock and counts on; one beyond all clocks is damage, and
 	// counting on from it would leave a file that the next start refuses.
-	case !nameForm.MatchString(id.Name) || id.Boot == 0 || id.Boot >= 1<<62:
+	case !address.NameForm.MatchString(id.Name) || id.Boot == 0 || id.Boot >= 1<<62:
 		return id, fmt.Errorf("name %q, boot %d", id.Name, id.Boot)
 	case id.Sum != id.sum() || !bytes.Equal(again, b):
 		return id, errors.New("it fails its checksum")
@@ -152,7 +152,7 @@ func parseIdentity(b []byte) (id identity, err error) {
 }
 
 // sum is the checksum of what makes the node the same.
-func (id *identity) sum() uint32 {
+func (id *Identity) sum() uint32 {
 	return crc32.Checksum(fmt.Appendf(nil, "%q %d %d", id.Name, id.Boot, id.Origin), crc32.MakeTable(crc32.Castagnoli))
 }
 

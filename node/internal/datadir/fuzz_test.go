@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"path/filepath"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
@@ -23,7 +24,7 @@ func FuzzIdentity(f *testing.F) {
 		require.NoError(t, files.MkdirAll("d"))
 		path := filepath.Join("d", identityFile)
 		require.NoError(t, vfs.WriteFile(files, path, b))
-		var first identity
+		var first Identity
 		var err error
 		hostile.Bounded(t, len(b), func() { first, err = count(files, "d", "", "random") })
 		if err != nil {
@@ -33,7 +34,7 @@ func FuzzIdentity(f *testing.F) {
 			require.Equal(t, string(b), string(kept))
 			return
 		}
-		require.Regexp(t, nameForm, first.Name)
+		require.Regexp(t, address.NameForm, first.Name)
 		again, err := count(files, "d", first.Name, "random")
 		require.NoError(t, err)
 		require.Greater(t, again.Boot, first.Boot)

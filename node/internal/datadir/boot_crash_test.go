@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"math/rand/v2"
@@ -14,14 +14,14 @@ import (
 // comes from a boot that is not above the one they know.
 func TestPowerLostAtAnyOperationOfAStartNeverBringsABootBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		starts := func(disk *vfs.Mem) (used identity) {
+		starts := func(disk *vfs.Mem) (used Identity) {
 			for range 3 {
-				id, err := claim(disk, "/data", "n1")
+				id, err := Claim(disk, "/data", "n1")
 				if err != nil {
 					return used
 				}
 				used = id
-				_ = id.lock.Close()
+				_ = id.Lock.Close()
 			}
 			return used
 		}
@@ -37,7 +37,7 @@ func TestPowerLostAtAnyOperationOfAStartNeverBringsABootBack(t *testing.T) {
 				} else {
 					disk.Tear(rand.New(rand.NewPCG(seed, at)))
 				}
-				next, err := claim(disk, "/data", "n1")
+				next, err := Claim(disk, "/data", "n1")
 				require.NoError(t, err, "power lost at %d, seed %d", at, seed)
 				require.Greater(t, next.Boot, used.Boot, "power lost at %d, seed %d", at, seed)
 				require.True(t, used.Origin == 0 || used.Origin == next.Origin, "power lost at %d, seed %d", at, seed)
