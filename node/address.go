@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 )
 
 // cleanAddresses brings Listen, Advertise and Join from the forms that flags and environment variables
@@ -53,7 +55,7 @@ func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 	if c.Advertise != "" {
 		if host, _, err := splitAddr(c.Advertise); err != nil {
 			bad("Advertise", "%v", err)
-		} else if wildcard(host) && (listenErr != nil || !wildcard(listen)) {
+		} else if hostaddr.Wildcard(host) && (listenErr != nil || !hostaddr.Wildcard(listen)) {
 			bad("Advertise", "%s cannot be dialed: name a host, or leave it empty to advertise Listen", display.Quote(c.Advertise))
 		}
 	}
@@ -84,7 +86,7 @@ func (c *Config) loopback() bool {
 		if err != nil && !strings.Contains(a, "://") {
 			continue // unset, or a fault of its own
 		}
-		if err != nil || !loopbackHost(host) {
+		if err != nil || !hostaddr.Loopback(host) {
 			return false
 		}
 	}
@@ -98,10 +100,10 @@ func (c *Config) isOwnSeed(seed string) bool {
 	}
 	at, err := netip.ParseAddrPort(seed)
 	host, port, _ := address.HostPort(c.Listen)
-	if err != nil || !wildcard(host) || at.Port() != port {
+	if err != nil || !hostaddr.Wildcard(host) || at.Port() != port {
 		return false
 	}
-	own, _ := interfaceAddrs() // without them the seed counts as another node, which is safe
+	own, _ := hostaddr.Own() // without them the seed counts as another node, which is safe
 	return slices.Contains(own, at.Addr().Unmap())
 }
 
@@ -113,13 +115,51 @@ func splitAddr(addr string) (host string, port uint16, err error) {
 	return host, port, nil
 }
 
-// wildcard reports whether a host means all addresses of a machine: "", 0.0.0.0 or ::.
-func wildcard(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+// advertised returns the address that peers dial. It is determined once, at start: gossip carries
+// addresses, not names.
+func (c *Config) advertised(ctx context.Context, conn net.PacketConn) (netip.AddrPort, error) {
+	socket, socketErr := netip.ParseAddrPort(conn.LocalAddr().String())
+	host, port, _ := address.HostPort(c.Advertise) // empty, or checked before
+	port = cmp.Or(port, socket.Port())
+	switch {
+	case !hostaddr.Wildcard(host):
+		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		if err != nil || len(ips) == 0 {
+			return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("%s has no address: %v", display.Quote(host), display.Error(err))}
+		}
+		return netip.AddrPortFrom(hostaddr.Heard(ips, conn).Unmap(), port), nil
+	case socketErr != nil:
+		return netip.AddrPort{}, fmt.Errorf("advertise the address of the socket: %w: set Advertise", socketErr)
+	case !socket.Addr().IsUnspecified():
+		return netip.AddrPortFrom(socket.Addr().Unmap(), port), nil
+	case slices.Contains(c.Join, "lan://"):
+		ip, err := membership.LANAddr()
+		return netip.AddrPortFrom(ip, port), err
+	}
+	ip, err := hostaddr.Derive(ctx, c.Listen, c.Join, c.Discover != nil, port)
+	if err != nil {
+		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("Listen %s is a wildcard, and %v: set Advertise to the address that peers dial", display.Quote(c.Listen), err)}
+	}
+	addr := netip.AddrPortFrom(ip, port)
+	c.Logger.Info("Listen is a wildcard, so the advertised address was derived: set Advertise if peers must dial another one", "advertise", addr.String())
+	return addr, nil
 }
 
-func loopbackHost(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
+// warnOfUnheardAdvertise logs an advertised address that reaches the socket only through a proxy or NAT.
+func (c *Config) warnOfUnheardAdvertise(local net.Addr, advertise netip.AddrPort) {
+	socket, err := netip.ParseAddrPort(local.String())
+	if err != nil {
+		return
+	}
+	var differs string
+	switch ip := socket.Addr().Unmap(); {
+	case ip != netip.IPv6Unspecified() && ip.Is4() != advertise.Addr().Is4(): // [::] hears both versions
+		differs = "IP version"
+	case ip == advertise.Addr() && socket.Port() != advertise.Port():
+		differs = "port"
+	default:
+		return
+	}
+	c.Logger.Warn("Advertise has another "+differs+" than Listen: peers cannot reach this node unless that address is forwarded to it",
+		"advertise", advertise.String(), "listen", socket.String())
 }

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"net"
-	"net/netip"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/address"
@@ -18,23 +16,4 @@ func (c *Config) warnOfLiteralPaths() {
 			c.Logger.Warn(p.field+" is used literally: white space and quotes around it are part of the path, and ~ is not expanded, nor are variables", "path", display.Quote(p.path))
 		}
 	}
-}
-
-// warnOfUnheardAdvertise logs an advertised address that reaches the socket only through a proxy or NAT.
-func (c *Config) warnOfUnheardAdvertise(local net.Addr, advertise netip.AddrPort) {
-	socket, err := netip.ParseAddrPort(local.String())
-	if err != nil {
-		return
-	}
-	var differs string
-	switch ip := socket.Addr().Unmap(); {
-	case ip != netip.IPv6Unspecified() && ip.Is4() != advertise.Addr().Is4(): // [::] hears both versions
-		differs = "IP version"
-	case ip == advertise.Addr() && socket.Port() != advertise.Port():
-		differs = "port"
-	default:
-		return
-	}
-	c.Logger.Warn("Advertise has another "+differs+" than Listen: peers cannot reach this node unless that address is forwarded to it",
-		"advertise", advertise.String(), "listen", socket.String())
 }

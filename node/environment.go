@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -15,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/internal/datadir"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 )
 
 // environmentEvery is how often a node checks that it still has its address and its data directory.
@@ -76,8 +75,8 @@ func (n *Node) watchEnvironment(cfg *Config, env seam.Env) {
 	e.cancel, e.address.raised = cancel, make(chan error, 1)
 	e.checking.Go(func() { n.watchDelay(ctx, log) })
 	if ip := n.wire.Self().Addr.Addr(); !ip.IsLoopback() && !n.departure.observer {
-		if own, _ := interfaceAddrs(); slices.Contains(own, ip) { // otherwise it is forwarded to this machine
-			e.checking.Go(func() { e.address.watch(ctx, log, "address", func() error { return checkAddress(ip) }) })
+		if own, _ := hostaddr.Own(); slices.Contains(own, ip) { // otherwise it is forwarded to this machine
+			e.checking.Go(func() { e.address.watch(ctx, log, "address", func() error { return hostaddr.CheckOwn(ip) }) })
 		}
 	}
 	if dir, err := filepath.Abs(cfg.Dir); err == nil && cfg.Dir != "" && env.FS == vfs.OS() {
@@ -91,20 +90,6 @@ func (e *environment) close() {
 		e.cancel()
 	}
 	e.checking.Wait()
-}
-
-// checkAddress reports that the machine has other addresses in place of ip. With none at all the network
-// is down, and a restart would not help.
-func checkAddress(ip netip.Addr) error {
-	own, _ := interfaceAddrs() // none after an error
-	if slices.Contains(own, ip) {
-		return nil
-	}
-	if own = slices.DeleteFunc(own, func(a netip.Addr) bool { return !a.IsGlobalUnicast() || a.Is4() != ip.Is4() }); len(own) == 0 {
-		return nil
-	}
-	return fmt.Errorf("the advertised address %v is no longer an address of this machine, which now has %v: "+
-		"restart the node, after updating Listen and Advertise if they name the old address", ip, own[:min(len(own), 4)])
 }
 
 func (n *Node) hasLog() bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/transport"
@@ -59,7 +60,7 @@ func (c *Config) listen(ctx context.Context, env seam.Env) (net.PacketConn, tran
 			return conn, tcp, nil
 		}
 		local := conn.LocalAddr().(*net.UDPAddr)
-		if !wildcard(host) {
+		if !hostaddr.Wildcard(host) {
 			host = local.AddrPort().Addr().Unmap().String() // a name may have several addresses
 		}
 		if tcp.Listener, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(local.Port))); err == nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -230,13 +231,10 @@ func localAddrs(seeds []netip.AddrPort, noSecret bool) (listen, advertise string
 	if len(seeds) == 0 {
 		return all, loopback
 	}
-	// Connecting a UDP socket asks the routing table and sends nothing.
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(seeds[len(seeds)-1]))
+	source, err := hostaddr.Source(seeds[len(seeds)-1])
 	if err != nil {
 		return all, loopback
 	}
-	source := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
-	_ = conn.Close()
 	// Also for a seed on loopback: the other members may be on other machines.
 	return all, netip.AddrPortFrom(source, 0).String()
 }

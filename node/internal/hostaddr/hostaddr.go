@@ -1,54 +1,22 @@
-package node
+// Package hostaddr chooses among the addresses of this machine.
+package hostaddr
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/address"
-	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 )
 
-// advertised returns the address that peers dial. It is determined once, at start: gossip carries
-// addresses, not names.
-func (c *Config) advertised(ctx context.Context, conn net.PacketConn) (netip.AddrPort, error) {
-	socket, socketErr := netip.ParseAddrPort(conn.LocalAddr().String())
-	host, port, _ := address.HostPort(c.Advertise) // empty, or checked before
-	port = cmp.Or(port, socket.Port())
-	switch {
-	case !wildcard(host):
-		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-		if err != nil || len(ips) == 0 {
-			return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("%s has no address: %v", display.Quote(host), display.Error(err))}
-		}
-		return netip.AddrPortFrom(heard(ips, conn).Unmap(), port), nil
-	case socketErr != nil:
-		return netip.AddrPort{}, fmt.Errorf("advertise the address of the socket: %w: set Advertise", socketErr)
-	case !socket.Addr().IsUnspecified():
-		return netip.AddrPortFrom(socket.Addr().Unmap(), port), nil
-	case slices.Contains(c.Join, "lan://"):
-		ip, err := membership.LANAddr()
-		return netip.AddrPortFrom(ip, port), err
-	}
-	ip, err := c.deriveAddr(ctx, port)
-	if err != nil {
-		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("Listen %s is a wildcard, and %v: set Advertise to the address that peers dial", display.Quote(c.Listen), err)}
-	}
-	addr := netip.AddrPortFrom(ip, port)
-	c.Logger.Info("Listen is a wildcard, so the advertised address was derived: set Advertise if peers must dial another one", "advertise", addr.String())
-	return addr, nil
-}
-
-// heard picks the address of a name at which the socket hears anything: a name may have some of
+// Heard picks the address of a name at which the socket hears anything: a name may have some of
 // both IP versions.
-func heard(ips []netip.Addr, conn net.PacketConn) netip.Addr {
+func Heard(ips []netip.Addr, conn net.PacketConn) netip.Addr {
 	at, err := netip.ParseAddrPort(conn.LocalAddr().String())
 	if own := at.Addr(); err == nil && own != netip.IPv6Unspecified() { // which hears both
 		for _, ip := range ips {
@@ -60,24 +28,24 @@ func heard(ips []netip.Addr, conn net.PacketConn) netip.Addr {
 	return ips[0] // that of a gateway in front of the node, perhaps
 }
 
-// deriveAddr chooses among the addresses of this machine.
-func (c *Config) deriveAddr(ctx context.Context, port uint16) (netip.Addr, error) {
-	own, err := interfaceAddrs()
+// Derive returns the address to advertise for a wildcard socket. discovers says that there are seeds beside join.
+func Derive(ctx context.Context, listen string, join []string, discovers bool, port uint16) (netip.Addr, error) {
+	own, err := Own()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("the network interfaces cannot be listed: %w", err)
 	}
-	listen, _, _ := address.HostPort(c.Listen)
+	listen, _, _ = address.HostPort(listen)
 	choice := addrChoice{
-		own: own, seeds: membership.ResolveSeeds(ctx, c.Join), port: port, preferIPv6: listen == "::",
-		sourceFor: sourceAddr, primary: membership.LANAddr,
+		own: own, seeds: membership.ResolveSeeds(ctx, join), port: port, preferIPv6: listen == "::",
+		sourceFor: Source, primary: membership.LANAddr,
 	}
 	elsewhere := func(seed string) bool {
 		host, _, _ := address.HostPort(seed)
-		return !loopbackHost(host) && !strings.HasPrefix(seed, "file://")
+		return !Loopback(host) && !strings.HasPrefix(seed, "file://")
 	}
-	choice.oneMachine = len(choice.seeds) > 0 && c.Discover == nil && !slices.ContainsFunc(c.Join, elsewhere) &&
+	choice.oneMachine = len(choice.seeds) > 0 && !discovers && !slices.ContainsFunc(join, elsewhere) &&
 		!slices.ContainsFunc(choice.seeds, func(seed netip.AddrPort) bool { return !seed.Addr().IsLoopback() })
-	choice.remote = !choice.oneMachine && (len(c.Join) > 0 || c.Discover != nil)
+	choice.remote = !choice.oneMachine && (len(join) > 0 || discovers)
 	if ctx.Err() != nil {
 		return netip.Addr{}, context.Cause(ctx)
 	}
@@ -137,9 +105,7 @@ func (a addrChoice) choose() (netip.Addr, error) {
 
 // preferred returns the distinct addresses of the preferred IP version, or else those of the other.
 func (a addrChoice) preferred(ips []netip.Addr) []netip.Addr {
-	ips = slices.Clone(ips)
-	sort.Slice(ips, func(i, j int) bool { return ips[i].Less(ips[j]) })
-	ips = slices.Compact(ips)
+	ips = slices.Compact(slices.SortedFunc(slices.Values(ips), netip.Addr.Compare))
 	other := func(ip netip.Addr) bool { return ip.Is6() != a.preferIPv6 }
 	if wanted := slices.DeleteFunc(slices.Clone(ips), other); len(wanted) > 0 {
 		return wanted
@@ -154,8 +120,8 @@ func only(ips []netip.Addr, several string) (netip.Addr, error) {
 	return ips[0], nil
 }
 
-// sourceAddr asks the routing table. Connecting a UDP socket sends nothing.
-func sourceAddr(to netip.AddrPort) (netip.Addr, error) {
+// Source asks the routing table. Connecting a UDP socket sends nothing.
+func Source(to netip.AddrPort) (netip.Addr, error) {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
 		return netip.Addr{}, err
@@ -164,8 +130,8 @@ func sourceAddr(to netip.AddrPort) (netip.Addr, error) {
 	return from.Addr().Unmap(), errors.Join(err, conn.Close())
 }
 
-// interfaceAddrs returns the addresses of the interfaces that are up.
-func interfaceAddrs() (ips []netip.Addr, err error) {
+// Own returns the addresses of the interfaces that are up.
+func Own() (ips []netip.Addr, err error) {
 	all, err := net.Interfaces()
 	if err != nil {
 		return nil, err
@@ -185,4 +151,30 @@ func interfaceAddrs() (ips []netip.Addr, err error) {
 		}
 	}
 	return ips, nil
+}
+
+// Wildcard reports whether a host means all addresses of a machine: "", 0.0.0.0 or ::.
+func Wildcard(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+// Loopback reports whether a host is this machine, without a lookup.
+func Loopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
+}
+
+// CheckOwn reports that the machine has other addresses in place of ip. With none at all the network
+// is down, and a restart would not help.
+func CheckOwn(ip netip.Addr) error {
+	own, _ := Own() // none after an error
+	if slices.Contains(own, ip) {
+		return nil
+	}
+	if own = slices.DeleteFunc(own, func(a netip.Addr) bool { return !a.IsGlobalUnicast() || a.Is4() != ip.Is4() }); len(own) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the advertised address %v is no longer an address of this machine, which now has %v: "+
+		"restart the node, after updating Listen and Advertise if they name the old address", ip, own[:min(len(own), 4)])
 }
