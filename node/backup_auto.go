@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive"
 	"github.com/clatter-go/clatter/node/internal/backupfile"
+	"github.com/clatter-go/clatter/node/internal/leaveplan"
 )
 
 // BackupStatus is what a voter or standby knows about the automatic backups. Nodes other than the
@@ -120,7 +121,7 @@ func (n *Node) startFinalBackup(leave context.Context) (wait func() error) {
 			case err := <-done:
 				return leaveStep("save the final backup", err)
 			case <-ended:
-				ended, grace = nil, time.After(cancelGrace)
+				ended, grace = nil, time.After(leaveplan.CancelGrace)
 				if !expired && errors.Is(leave.Err(), context.DeadlineExceeded) {
 					cancel(fmt.Errorf("%w: check the store, and allow more time to leave (LeaveTimeout, --leave-timeout)", leave.Err()))
 				}

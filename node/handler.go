@@ -75,7 +75,7 @@ func (n *Node) live() error {
 func (n *Node) serveLive(w http.ResponseWriter, _ *http.Request) { answerProbe(w, n.live()) }
 
 func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
-	err := cmp.Or(n.live(), n.environment.address.err())
+	err := cmp.Or(n.live(), n.environment.Address.Err())
 	if stopped := n.engine.Err(); err == nil && stopped != nil {
 		err = errors.New("the replica has stopped: " + redactQuoted(stopped.Error()))
 	}
@@ -85,7 +85,7 @@ func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
 func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), n.stretch(probeTime))
 	defer cancel()
-	err := cmp.Or(n.environment.address.err(), n.environment.dir.err(), n.Ready(ctx))
+	err := cmp.Or(n.environment.Address.Err(), n.environment.Dir.Err(), n.Ready(ctx))
 	if err != nil && n.engine.Err() != nil {
 		err = errors.New(redactQuoted(err.Error()))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/leaveplan"
 )
 
 // departure is the state that a node keeps for Leave.
@@ -78,10 +79,10 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	defer close(d.done)
 	var cancelled error
 	if ctx.Err() != nil { // mostly the one that the signal to stop has ended
-		cancelled = fmt.Errorf("the ctx had ended before, so the node had only %v to hand over: %w", cancelGrace, context.Cause(ctx))
+		cancelled = fmt.Errorf("the ctx had ended before, so the node had only %v to hand over: %w", leaveplan.CancelGrace, context.Cause(ctx))
 	}
-	plan := newLeavePlan(ctx, n.backups.Reserve)
-	cluster, giveUp := context.WithCancelCause(plan.ctx[stageHandOver])
+	plan := leaveplan.New(ctx, n.backups.Reserve)
+	cluster, giveUp := context.WithCancelCause(plan.Until[leaveplan.HandOver])
 	defer giveUp(nil)
 	var watcher sync.WaitGroup
 	watcher.Go(func() { n.watchLeave(ctx, plan, giveUp) })
@@ -90,7 +91,7 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	err := n.handOver(cluster, plan, permanent)
 	handedOver()
 	finalBackup := n.startFinalBackup(ctx)
-	err = errors.Join(err, leaveStep("tell the other members", n.members.Leave(plan.ctx[stageEnd])), finalBackup())
+	err = errors.Join(err, leaveStep("tell the other members", n.members.Leave(plan.Until[leaveplan.End])), finalBackup())
 	if cancelled == nil && errors.Is(ctx.Err(), context.Canceled) {
 		cancelled = fmt.Errorf("the ctx was cancelled, so the hand-over was cut short: %w", context.Cause(ctx))
 	}
@@ -101,25 +102,25 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 		err = fmt.Errorf("leave node %s: %w", n.name, err)
 	}
 	d.err = errors.Join(err, n.Close())
-	plan.stop()
+	plan.Stop()
 	watcher.Wait()
 	return d.err
 }
 
 // handOver gives away the node's tasks, holds and vote. ctx bounds the waits for the cluster.
-func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) error {
+func (n *Node) handOver(ctx context.Context, plan *leaveplan.Plan, permanent bool) error {
 	// The node can serve its handlers as a client, so the vote starts to move at once.
 	if !n.departure.observer {
 		n.engine.BeginLeave(permanent)
 	}
 	release, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	late := plan.ctx[stageRelease]
+	late := plan.Until[leaveplan.Release]
 	defer context.AfterFunc(late, func() { cancel(context.Cause(late)) })()
 	n.host.BeginLeave(release)
 	var parts sync.WaitGroup
 	parts.Go(func() {
-		stages, stop := plan.forParts()
+		stages, stop := plan.ForParts()
 		defer stop()
 		n.host.Drain(release, stages)
 	})
@@ -144,11 +145,11 @@ func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) er
 
 // handOverWork stops handlers and functions, and releases what they leave behind. running names
 // those that have not returned, and unreleased what the cluster has not confirmed.
-func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unreleased error) {
-	waiting := plan.ctx[stageGiveUp]
-	grace, endGrace := plan.grace()
+func (n *Node) handOverWork(ctx context.Context, plan *leaveplan.Plan) (running, unreleased error) {
+	waiting := plan.Until[leaveplan.GiveUp]
+	grace, endGrace := plan.Grace()
 	defer endGrace()
-	told, returned := n.queues.StopWorkers(plan.ctx[stageInterrupt])
+	told, returned := n.queues.StopWorkers(plan.Until[leaveplan.Interrupt])
 	var handlers, tasks error
 	var queues sync.WaitGroup
 	queues.Go(func() {
@@ -160,10 +161,10 @@ func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unre
 
 	// Handlers may rely on the node's locks and leaderships for as long as they are left to work.
 	closedBefore(waiting, told)
-	overdue, cancel := context.WithTimeout(plan.ctx[stageLastCall], overdueAfter)
+	overdue, cancel := context.WithTimeout(plan.Until[leaveplan.LastCall], leaveplan.OverdueAfter)
 	defer cancel()
 	functions := leaveStep("stop lock and election holders", session.DrainAll(waiting, session.DrainSignals{
-		Handlers: returned, GraceOver: grace.Done(), Overdue: overdue.Done(), LastCall: plan.ctx[stageLastCall].Done(),
+		Handlers: returned, GraceOver: grace.Done(), Overdue: overdue.Done(), LastCall: plan.Until[leaveplan.LastCall].Done(),
 	}, func() []*session.Keeper { return append(n.host.Keepers(), n.sessions) }))
 	idle := functions == nil && closedBefore(waiting, returned)
 	if idle {
@@ -177,7 +178,7 @@ func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unre
 // watchLeave shortens the plan when ctx is cancelled, the node is closed, or the quorum is gone or a
 // strict cluster has lost its claim. It calls giveUp when the cluster will not answer any more, and returns
 // when the plan has ended.
-func (n *Node) watchLeave(ctx context.Context, plan *leavePlan, giveUp context.CancelCauseFunc) {
+func (n *Node) watchLeave(ctx context.Context, plan *leaveplan.Plan, giveUp context.CancelCauseFunc) {
 	patience := n.departure.election + 2*time.Second
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, max(time.Until(deadline)/3, n.departure.election/2))
@@ -188,20 +189,20 @@ func (n *Node) watchLeave(ctx context.Context, plan *leavePlan, giveUp context.C
 		select {
 		case <-ended:
 			ended = nil
-			plan.hurry(cancelGrace, context.Cause(ctx))
+			plan.Hurry(leaveplan.CancelGrace, context.Cause(ctx))
 		case <-tick:
 			if n.engine.Status().Leader != "" && n.engine.LocalState().Suspension() == nil {
 				led = time.Now()
 			} else if time.Since(led) >= n.stretch(patience) {
 				tick = nil
 				giveUp(errQuorumGone)
-				plan.hurry(patience, errQuorumGone)
+				plan.Hurry(patience, errQuorumGone)
 			}
 		case <-n.closed:
 			giveUp(consensus.ErrClosed)
-			plan.hurry(0, consensus.ErrClosed)
+			plan.Hurry(0, consensus.ErrClosed)
 			return
-		case <-plan.ctx[stageEnd].Done():
+		case <-plan.Until[leaveplan.End].Done():
 			return
 		}
 	}

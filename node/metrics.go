@@ -248,3 +248,14 @@ func truth(is bool) float64 {
 	}
 	return 0
 }
+
+func (d *SchedulingDelay) metrics(t *exposition) {
+	t.family("gauge", "clatter_scheduling_delay_seconds", "How long goroutines of this node typically wait for a processor; 0 below 10 ms.")
+	if d != nil {
+		t.sample(d.Typical.Seconds())
+	}
+	t.family("gauge", "clatter_scheduling_delay_longest_seconds", "The longest wait for a processor in the last minute, including a single pause.")
+	if d != nil {
+		t.sample(d.Longest.Seconds())
+	}
+}

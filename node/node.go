@@ -38,6 +38,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
+	"github.com/clatter-go/clatter/node/internal/selfcheck"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -78,7 +79,7 @@ type Node struct {
 	departure departure
 	host      attach.Host
 
-	environment environment
+	environment selfcheck.Monitor
 
 	closing atomic.Bool
 	closed  chan struct{}
@@ -117,7 +118,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.Lock, secrets: secrets, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
-	cfg.Logger = slog.New(delayHandler{cfg.Logger.Handler(), &n.started})
+	cfg.Logger = slog.New(selfcheck.DelayHandler{Handler: cfg.Logger.Handler(), Engine: &n.started})
 	record := n.metrics
 	if env.NoMetrics {
 		record = nil
@@ -311,7 +312,7 @@ func (n *Node) stop() error {
 		session.FlushLocks(append(n.host.Keepers(), n.sessions))
 		n.sessions.Close()
 	}
-	n.environment.close()
+	n.environment.Close()
 	n.host.Close()
 	if n.queues != nil {
 		errs = append(errs, n.queues.Close())

@@ -33,7 +33,7 @@ func (n *Node) refusedBy(addrs []netip.AddrPort) error {
 // obstacles is barred, together with a lost address, and with the seeds that cannot be used or reached
 // while the node has reached no leader.
 func (n *Node) obstacles(in bool, strangers []string) (all error) {
-	found := []error{n.barred(in, strangers), n.environment.address.err()}
+	found := []error{n.barred(in, strangers), n.environment.Address.Err()}
 	if !in {
 		found = append(found, n.members.SeedError(), n.members.ReachError())
 	}

@@ -141,7 +141,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	r.SocketShortages, _ = n.wire.Shortages()
 	tcp := n.wire.TCPStats()
 	r.TCPConnections, r.TCPRefused = tcp.Open, tcp.Refused
-	r.AddressLost, r.DirLost = n.environment.address.text(), n.environment.dir.text()
+	r.AddressLost, r.DirLost = n.environment.Address.Text(), n.environment.Dir.Text()
 	r.SchedulingDelay, r.OtherClusterNodes = n.schedulingDelay(), len(n.engine.Strangers())
 	members := slices.Collect(n.Members())
 	r.Members = Excerpt[membership.Member]{len(members), len(members), members[:min(len(members), maxMembers)]}

@@ -89,7 +89,7 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 			stop(consensus.ErrClosed)
 		case <-n.superseded().Done():
 			stop(fmt.Errorf("%w because %w", context.Canceled, ErrSuperseded))
-		case lost := <-n.environment.address.raised:
+		case lost := <-n.environment.Address.Raised:
 			g.errs = append(g.errs, fmt.Errorf("run node: %w: %w", ErrAddressChanged, lost))
 			stop(fmt.Errorf("%w because %w", context.Canceled, ErrAddressChanged))
 		case r := <-g.results:

@@ -43,7 +43,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			answer.Refused = append(answer.Refused, addr.String())
 		}
 		_, answer.SocketShortage = n.wire.Shortages()
-		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.address.text(), n.environment.dir.text(), cfg.TCP.String()
+		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.Address.Text(), n.environment.Dir.Text(), cfg.TCP.String()
 		answer.Delay, answer.PeerDelays = n.schedulingDelay(), n.engine.PeerDelays()
 		n.host.Describe(&answer.Details)
 		return json.Marshal(&answer)

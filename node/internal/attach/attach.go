@@ -134,12 +134,15 @@ func (h *Host) Remove(p *Part) {
 	}
 }
 
+func (h *Host) attached() []*Part {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.parts
+}
+
 // Keepers returns the keepers of every part.
 func (h *Host) Keepers() (all []*session.Keeper) {
-	h.mu.Lock()
-	parts := h.parts
-	h.mu.Unlock()
-	for _, p := range parts {
+	for _, p := range h.attached() {
 		if p.Keepers != nil {
 			all = append(all, p.Keepers()...)
 		}
@@ -149,10 +152,7 @@ func (h *Host) Keepers() (all []*session.Keeper) {
 
 // Describe calls Describe of every part.
 func (h *Host) Describe(d *operator.Details) {
-	h.mu.Lock()
-	parts := h.parts
-	h.mu.Unlock()
-	for _, p := range parts {
+	for _, p := range h.attached() {
 		if p.Describe != nil {
 			p.Describe(d)
 		}
@@ -161,10 +161,7 @@ func (h *Host) Describe(d *operator.Details) {
 
 // Leave calls Leave of every part.
 func (h *Host) Leave(ctx context.Context) {
-	h.mu.Lock()
-	parts := h.parts
-	h.mu.Unlock()
-	for _, p := range parts {
+	for _, p := range h.attached() {
 		if p.Leave != nil {
 			p.Leave(ctx)
 		}
@@ -173,11 +170,8 @@ func (h *Host) Leave(ctx context.Context) {
 
 // Drain calls Drain of all parts concurrently, and waits for them.
 func (h *Host) Drain(ctx context.Context, plan Plan) {
-	h.mu.Lock()
-	parts := h.parts
-	h.mu.Unlock()
 	var wg sync.WaitGroup
-	for _, p := range parts {
+	for _, p := range h.attached() {
 		if p.Drain != nil {
 			wg.Go(func() { p.Drain(ctx, plan) })
 		}
@@ -187,10 +181,7 @@ func (h *Host) Drain(ctx context.Context, plan Plan) {
 
 // BeginLeave tells every part that the node is about to hand over its work.
 func (h *Host) BeginLeave(ctx context.Context) {
-	h.mu.Lock()
-	parts := h.parts
-	h.mu.Unlock()
-	for _, p := range parts {
+	for _, p := range h.attached() {
 		if p.BeginLeave != nil {
 			p.BeginLeave(ctx)
 		}
@@ -200,10 +191,9 @@ func (h *Host) BeginLeave(ctx context.Context) {
 // Close closes every part.
 func (h *Host) Close() {
 	h.mu.Lock()
-	parts := h.parts
 	h.closed = true
 	h.mu.Unlock()
-	for _, p := range parts {
+	for _, p := range h.attached() {
 		p.Close()
 	}
 }
