@@ -52,22 +52,6 @@ type BackupStatus struct {
 
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
 
-var backupMetrics = []metric[*BackupStatus]{
-	{"gauge", "clatter_backup_age_seconds", "Age of the newest automatic backup that this voter or standby knows of.", func(s *BackupStatus) float64 { return s.Age.Seconds() }},
-	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
-	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, decode, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
-	{"counter", "clatter_backup_overdue_saves_total", "Backups that this node has saved because those of the leader were overdue.", func(s *BackupStatus) float64 { return float64(s.OverdueSaves) }},
-	{"gauge", "clatter_backup_suspended", "1 while a strict cluster serves no calls because its claim in the store is not confirmed.", func(s *BackupStatus) float64 { return float64(min(len(s.Suspended), 1)) }},
-}
-
-func (s *BackupStatus) metrics(t *exposition) {
-	for _, m := range backupMetrics {
-		if t.family(m.kind, m.name, m.help); s != nil {
-			t.sample(m.of(s))
-		}
-	}
-}
-
 // startBackups starts the archiver if the configuration needs one.
 func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 	if cfg.seeded() == "" {

@@ -11,7 +11,9 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/prom"
 )
 
 // Metric is one family of the metrics that [Node.Handler] serves at /metrics.
@@ -71,9 +73,23 @@ func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
 	report.Members.First = slices.Collect(n.Members())
 	activity := n.Activity()
 	all := metricsOf(&report, &activity, &s.queues, n.metrics.Class)
-	s.keepHighest(all)
-	all.attached(s.accumulate(series.Collect(n.sessions)), false)
+	// Counters without labels are positions, such as the term, which are lower on an older replica.
+	for _, m := range all {
+		if m.Type == MetricCounter && len(m.Labels) == 0 && len(m.Samples) == 1 {
+			m.Samples[0].Value = s.counters.Highest(m.Name, m.Samples[0].Value)
+		}
+	}
+	all.attached(s.counters.Accumulate(series.Collect(n.sessions)), false)
 	return all, nil
+}
+
+// scrapes is what a node remembers between calls of Metrics.
+type scrapes struct {
+	turn chan struct{} // held while the fields below are used, so that readings arrive in order
+
+	queues   prom.QueueCounters
+	counters prom.Counters
+	warned   throttle.Log
 }
 
 // wholeStateWait limits the reading of the queues and elections that a report leaves out.
@@ -81,7 +97,7 @@ const wholeStateWait = 3 * time.Second
 
 // DescribeMetrics returns every metric that [Node.Metrics] can return, without samples.
 func DescribeMetrics() []Metric {
-	all := metricsOf(&Report{State: &State{}}, &Activity{}, &queueCounters{}, nil)
+	all := metricsOf(&Report{State: &State{}}, &Activity{}, &prom.QueueCounters{}, nil)
 	all.attached(nil, true)
 	for i := range all {
 		all[i].Samples = nil
@@ -89,15 +105,14 @@ func DescribeMetrics() []Metric {
 	return all
 }
 
-func metricsOf(r *Report, a *Activity, counters *queueCounters, class func(name string) string) exposition {
+func metricsOf(r *Report, a *Activity, counters *prom.QueueCounters, class func(name string) string) exposition {
 	var t exposition
 	r.metrics(&t)
-	r.SchedulingDelay.metrics(&t)
-	r.Backups.metrics(&t)
+	addAll(&t, delayMetrics, r.SchedulingDelay)
+	addAll(&t, backupMetrics, r.Backups)
 	if r.State != nil {
 		r.State.metrics(&t)
-		counters.observe(r.State)
-		counters.metrics(&t)
+		r.State.queueCounters(&t, counters)
 		r.State.vacancies(&t, class)
 	}
 	a.metrics(&t)
@@ -135,6 +150,19 @@ var nodeMetrics = []metric[*Report]{
 	{"gauge", "clatter_other_cluster_nodes", "Nodes of other clusters with this name and secret that were seen in the last 5 minutes.", func(r *Report) float64 { return float64(r.OtherClusterNodes) }},
 	{"gauge", "clatter_cluster_version", "The cluster version, or 0 until this node has heard it.", func(r *Report) float64 { return float64(r.Raft.ClusterVersion) }},
 	{"gauge", "clatter_build_level", "The highest cluster version that the build of this node supports.", func(r *Report) float64 { return float64(r.Raft.BuildLevel) }},
+}
+
+var delayMetrics = []metric[*SchedulingDelay]{
+	{"gauge", "clatter_scheduling_delay_seconds", "How long goroutines of this node typically wait for a processor; 0 below 10 ms.", func(d *SchedulingDelay) float64 { return d.Typical.Seconds() }},
+	{"gauge", "clatter_scheduling_delay_longest_seconds", "The longest wait for a processor in the last minute, including a single pause.", func(d *SchedulingDelay) float64 { return d.Longest.Seconds() }},
+}
+
+var backupMetrics = []metric[*BackupStatus]{
+	{"gauge", "clatter_backup_age_seconds", "Age of the newest automatic backup that this voter or standby knows of.", func(s *BackupStatus) float64 { return s.Age.Seconds() }},
+	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
+	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, decode, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
+	{"counter", "clatter_backup_overdue_saves_total", "Backups that this node has saved because those of the leader were overdue.", func(s *BackupStatus) float64 { return float64(s.OverdueSaves) }},
+	{"gauge", "clatter_backup_suspended", "1 while a strict cluster serves no calls because its claim in the store is not confirmed.", func(s *BackupStatus) float64 { return float64(min(len(s.Suspended), 1)) }},
 }
 
 var stateMetrics = []metric[*State]{
@@ -175,10 +203,7 @@ func (r *Report) metrics(t *exposition) {
 	for _, s := range []membership.State{membership.StateAlive, membership.StateLeaving, membership.StateFailed} {
 		t.sample(float64(count[s]), s.String())
 	}
-	for _, m := range nodeMetrics {
-		t.family(m.kind, m.name, m.help)
-		t.sample(m.of(r))
-	}
+	addAll(t, nodeMetrics, r)
 	levels := map[int]int{}
 	for _, level := range r.Raft.BuildLevels {
 		levels[level]++
@@ -198,10 +223,7 @@ func (r *Report) metrics(t *exposition) {
 // metrics tells of each queue, and only how many locks and elections there are: each name would be
 // another series at whoever collects them, and there may be a million.
 func (s *State) metrics(t *exposition) {
-	for _, m := range stateMetrics {
-		t.family(m.kind, m.name, m.help)
-		t.sample(m.of(s))
-	}
+	addAll(t, stateMetrics, s)
 	for _, m := range limitMetrics {
 		t.family(m.kind, m.name, m.help, "limit", "hard")
 		for _, l := range s.Limits {
@@ -247,15 +269,4 @@ func truth(is bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-func (d *SchedulingDelay) metrics(t *exposition) {
-	t.family("gauge", "clatter_scheduling_delay_seconds", "How long goroutines of this node typically wait for a processor; 0 below 10 ms.")
-	if d != nil {
-		t.sample(d.Typical.Seconds())
-	}
-	t.family("gauge", "clatter_scheduling_delay_longest_seconds", "The longest wait for a processor in the last minute, including a single pause.")
-	if d != nil {
-		t.sample(d.Longest.Seconds())
-	}
 }

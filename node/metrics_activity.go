@@ -4,18 +4,10 @@ import "github.com/clatter-go/clatter/internal/access"
 
 // metrics adds what the node itself has done.
 func (a *Activity) metrics(t *exposition) {
-	t.family("histogram", "clatter_lock_wait_seconds", "Time that this node's successful acquisitions took.", "kind", "class")
-	for _, l := range a.Locks {
-		t.histogram(l.Wait, l.Kind, l.Class)
-	}
-	t.family("histogram", "clatter_lock_hold_seconds", "Duration of this node's holds that have ended.", "kind", "class")
-	for _, l := range a.Locks {
-		t.histogram(l.Hold, l.Kind, l.Class)
-	}
-	t.family("gauge", "clatter_lock_oldest_hold_seconds", "Age of this node's oldest current hold; 0 if there is none.", "kind", "class")
-	for _, l := range a.Locks {
-		t.sample(l.Oldest.Seconds(), l.Kind, l.Class)
-	}
+	locks := tableOf(t, a.Locks, func(l LockActivity) []string { return []string{l.Kind, l.Class} }, "kind", "class")
+	locks.histogram("clatter_lock_wait_seconds", "Time that this node's successful acquisitions took.", func(l LockActivity) Histogram { return l.Wait })
+	locks.histogram("clatter_lock_hold_seconds", "Duration of this node's holds that have ended.", func(l LockActivity) Histogram { return l.Hold })
+	locks.add("gauge", "clatter_lock_oldest_hold_seconds", "Age of this node's oldest current hold; 0 if there is none.", func(l LockActivity) float64 { return l.Oldest.Seconds() })
 	t.family("counter", "clatter_lock_failed_total", "Acquisitions of this node that failed.", "kind", "class", "reason")
 	for _, l := range a.Locks {
 		t.sample(float64(l.Failed.Busy), l.Kind, l.Class, "busy")
@@ -23,18 +15,9 @@ func (a *Activity) metrics(t *exposition) {
 		t.sample(float64(l.Failed.Deadlock), l.Kind, l.Class, "deadlock")
 		t.sample(float64(l.Failed.Other), l.Kind, l.Class, "other")
 	}
-	t.family("counter", "clatter_lock_lost_total", "Holds of this node whose lease ended before they were unlocked.", "kind", "class")
-	for _, l := range a.Locks {
-		t.sample(float64(l.Lost), l.Kind, l.Class)
-	}
-	t.family("counter", "clatter_lock_retaken_total", "Acquisitions of a lock that this node had retained.", "kind", "class")
-	for _, l := range a.Locks {
-		t.sample(float64(l.Retaken), l.Kind, l.Class)
-	}
-	t.family("gauge", "clatter_lock_pending_releases", "Unanswered releases of this node that no caller waits for.", "kind", "class")
-	for _, l := range a.Locks {
-		t.sample(float64(l.PendingReleases), l.Kind, l.Class)
-	}
+	locks.add("counter", "clatter_lock_lost_total", "Holds of this node whose lease ended before they were unlocked.", func(l LockActivity) float64 { return float64(l.Lost) })
+	locks.add("counter", "clatter_lock_retaken_total", "Acquisitions of a lock that this node had retained.", func(l LockActivity) float64 { return float64(l.Retaken) })
+	locks.add("gauge", "clatter_lock_pending_releases", "Unanswered releases of this node that no caller waits for.", func(l LockActivity) float64 { return float64(l.PendingReleases) })
 	t.family("counter", "clatter_election_won_total", "Application elections that this node has won.", "class")
 	for _, l := range a.Locks {
 		if l.Kind == "election" {
@@ -51,18 +34,11 @@ func (a *Activity) metrics(t *exposition) {
 			t.sample(float64(count), string(action))
 		}
 	}
-	t.family("histogram", "clatter_call_seconds", "Duration of this node's calls to the cluster, retries included.", "op")
-	for _, c := range a.Calls {
-		t.histogram(c.Took, c.Op)
-	}
-	t.family("histogram", "clatter_task_delay_seconds", "Time from submit to the first attempt on this node, a requested delay included.", "queue")
-	for _, q := range a.Queues {
-		t.histogram(q.Delay, q.Queue)
-	}
-	t.family("histogram", "clatter_task_run_seconds", "Duration of the attempts that ran on this node.", "queue")
-	for _, q := range a.Queues {
-		t.histogram(q.Run, q.Queue)
-	}
+	calls := tableOf(t, a.Calls, func(c CallActivity) []string { return []string{c.Op} }, "op")
+	calls.histogram("clatter_call_seconds", "Duration of this node's calls to the cluster, retries included.", func(c CallActivity) Histogram { return c.Took })
+	queues := tableOf(t, a.Queues, func(q QueueActivity) []string { return []string{q.Queue} }, "queue")
+	queues.histogram("clatter_task_delay_seconds", "Time from submit to the first attempt on this node, a requested delay included.", func(q QueueActivity) Histogram { return q.Delay })
+	queues.histogram("clatter_task_run_seconds", "Duration of the attempts that ran on this node.", func(q QueueActivity) Histogram { return q.Run })
 	t.family("counter", "clatter_task_attempts_total", "Attempts that have ended on this node.", "queue", "outcome")
 	for _, q := range a.Queues {
 		t.sample(float64(q.Attempts.Done), q.Queue, "done")
@@ -74,16 +50,7 @@ func (a *Activity) metrics(t *exposition) {
 		t.sample(float64(q.Attempts.Overloaded), q.Queue, "overloaded")
 		t.sample(float64(q.Attempts.Undecodable), q.Queue, "undecodable")
 	}
-	t.family("gauge", "clatter_task_oldest_running_seconds", "Age of the oldest attempt that runs on this node; 0 if there is none.", "queue")
-	for _, q := range a.Queues {
-		t.sample(q.OldestRunning.Seconds(), q.Queue)
-	}
-	t.family("gauge", "clatter_task_blocking_handlers", "Hung handlers on this node that keep other tasks from starting, because a limit of 1 applies.", "queue")
-	for _, q := range a.Queues {
-		t.sample(float64(q.Blocking), q.Queue)
-	}
-	t.family("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.", "queue")
-	for _, q := range a.Queues {
-		t.sample(float64(q.CarryDropped), q.Queue)
-	}
+	queues.add("gauge", "clatter_task_oldest_running_seconds", "Age of the oldest attempt that runs on this node; 0 if there is none.", func(q QueueActivity) float64 { return q.OldestRunning.Seconds() })
+	queues.add("gauge", "clatter_task_blocking_handlers", "Hung handlers on this node that keep other tasks from starting, because a limit of 1 applies.", func(q QueueActivity) float64 { return float64(q.Blocking) })
+	queues.add("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.", func(q QueueActivity) float64 { return float64(q.CarryDropped) })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/prom"
 )
 
 // Dashboards and alerts are made of these names: a change of the file is a break.
@@ -46,7 +47,7 @@ func TestTheNamesOfMetricsAreKept(t *testing.T) {
 		LeaderChanges: 2, Leaderless: 1500 * time.Millisecond,
 	}
 	const path = "testdata/metrics.txt"
-	got := metricsText(metricsOf(&r, &a, &queueCounters{}, recorder.New(nil).Class))
+	got := metricsText(metricsOf(&r, &a, &prom.QueueCounters{}, recorder.New(nil).Class))
 	if flag.Lookup("update").Value.String() == "true" {
 		require.NoError(t, os.WriteFile(path, got, 0o644))
 	}

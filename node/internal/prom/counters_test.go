@@ -1,4 +1,4 @@
-package node
+package prom
 
 import (
 	"testing"
@@ -10,19 +10,19 @@ import (
 )
 
 func TestAnOldStateNeitherLowersACounterNorCountsTwice(t *testing.T) {
-	var c queueCounters
+	var c QueueCounters
 	for _, failed := range []int{51, 50, 51} {
-		c.observe(&State{Clock: time.Duration(failed), Queues: Excerpt[QueueReport]{1, 1, []QueueReport{{Name: "q", Failed: failed}}}})
-		require.Equal(t, 51, c.totals["q"].failed)
+		c.Observe(time.Duration(failed), []Queue{{Name: "q", Failed: failed}}, true)
+		require.Equal(t, []Queue{{Name: "q", Failed: 51}}, c.Totals())
 	}
 }
 
 func TestCountersOutlastTheirSource(t *testing.T) {
-	var s scrapes
+	var s Counters
 	read := func(v float64) float64 {
-		return s.accumulate([]series.Sample{{ID: series.SiteRequests, Value: v}})[0].Value
+		return s.Accumulate([]series.Sample{{ID: series.SiteRequests, Value: v}})[0].Value
 	}
 	require.Equal(t, []float64{5, 5, 7}, []float64{read(5), read(0), read(2)})
-	s.accumulate(nil)
+	s.Accumulate(nil)
 	require.Equal(t, 8.0, read(1))
 }
