@@ -1,11 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -44,36 +42,31 @@ type terminals struct {
 	more  chan struct{}
 }
 
-func (ts *terminals) start(name string) *exec.Cmd {
+func (ts *terminals) start(name string) *proc.Process {
 	ts.t.Helper()
 	all := ts.addrs["a"] + "," + ts.addrs["b"] + "," + ts.addrs["c"]
-	cmd := exec.CommandContext(ts.ctx, os.Args[0], "-name", name, "-listen", ts.addrs[name], "-join", all,
+	cmd := exec.Command(os.Args[0], "-name", name, "-listen", ts.addrs[name], "-join", all,
 		"-dir", filepath.Join(ts.dir, name), "-secret-file", filepath.Join(ts.dir, "secret"))
 	cmd.Env = append(os.Environ(), "CLATTER_EXAMPLE_PROCESS=1")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	require.NoError(ts.t, err)
-	require.NoError(ts.t, cmd.Start())
+	p := proc.Start(ts.t, cmd)
 	var reader sync.WaitGroup
 	reader.Go(func() {
-		for in := bufio.NewScanner(out); in.Scan(); {
-			ts.add(in.Text())
+		for line, err := p.Line(); err == nil; line, err = p.Line() {
+			ts.add(line)
 		}
 	})
 	ts.t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended long ago
+		p.Kill()
 		reader.Wait()
-		_ = cmd.Wait()
 	})
-	return cmd
+	return p
 }
 
 // kill returns when the process is gone, and with it its lock on the data directory.
-func (ts *terminals) kill(cmd *exec.Cmd) {
+func (ts *terminals) kill(p *proc.Process) {
 	ts.t.Helper()
-	require.NoError(ts.t, cmd.Process.Kill())
-	_, err := cmd.Process.Wait()
-	require.NoError(ts.t, err)
+	require.False(ts.t, p.Exited())
+	p.Kill()
 }
 
 func (ts *terminals) add(line string) {
@@ -118,7 +111,7 @@ func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	ts := &terminals{t: t, ctx: ctx, dir: t.TempDir(), addrs: freeAddrs(t, "a", "b", "c"), more: make(chan struct{})}
-	running := map[string]*exec.Cmd{}
+	running := map[string]*proc.Process{}
 	for name := range ts.addrs {
 		running[name] = ts.start(name)
 	}
@@ -145,17 +138,17 @@ func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
 	ts.killAllAndRestart(running)
 
 	end := ts.now()
-	require.NoError(t, running[victim].Process.Signal(syscall.SIGTERM))
+	require.NoError(t, running[victim].Signal(syscall.SIGTERM))
 	ts.wait(end, `%s left`, victim)
 	require.NoError(t, running[victim].Wait(), "Ctrl-C is no failure")
 }
 
 // killAllAndRestart leaves nothing of the cluster but its three directories.
-func (ts *terminals) killAllAndRestart(running map[string]*exec.Cmd) {
+func (ts *terminals) killAllAndRestart(running map[string]*proc.Process) {
 	ts.t.Helper()
 	m, _ := ts.wait(ts.now(), `. ran step (\d+)`)
-	for _, cmd := range running {
-		ts.kill(cmd)
+	for _, p := range running {
+		ts.kill(p)
 	}
 	from := ts.now()
 	for name := range running {
@@ -174,17 +167,10 @@ func number(t *testing.T, s string) int {
 	return n
 }
 
-// freeAddrs finds ports below those that the kernel gives to whoever asks for any: a
-// process that was killed finds its own free again.
 func freeAddrs(t *testing.T, names ...string) map[string]string {
 	addrs := map[string]string{}
-	for len(addrs) < len(names) {
-		conn, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", 10_000+rand.IntN(20_000)))
-		if err != nil {
-			continue // in use
-		}
-		defer conn.Close() // held until all are chosen, so that none comes twice
-		addrs[names[len(addrs)]] = conn.LocalAddr().String()
+	for i, addr := range proc.FreeAddrs(t, len(names)) {
+		addrs[names[i]] = addr
 	}
 	return addrs
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 )
@@ -53,12 +54,13 @@ func TestAKilledProcessConservesMoneyAtEveryPoint(t *testing.T) {
 	defer cancel()
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), joinVariable+"="+first.Addr(), dirVariable+"="+t.TempDir())
-	child.Stdout = t.Output()
 	_, err := child.StdinPipe() // closed if this process dies
 	require.NoError(t, err)
-	reports, err := child.StderrPipe()
+	reports, w, err := os.Pipe()
 	require.NoError(t, err)
-	require.NoError(t, child.Start())
+	child.Stderr = w
+	p := proc.Start(t, child)
+	require.NoError(t, w.Close())
 
 	killed := false
 	for in := json.NewDecoder(reports); ; {
@@ -67,13 +69,14 @@ func TestAKilledProcessConservesMoneyAtEveryPoint(t *testing.T) {
 			break
 		}
 		if r.KillMe {
-			killed = assert.NoError(t, child.Process.Kill())
+			killed = assert.NoError(t, p.Signal(os.Kill))
 		} else {
 			trials[r.Trial].bank.receive(r.Request)
 		}
 	}
 	cancel()
-	require.Error(t, child.Wait())
+	require.Error(t, p.Wait())
+	require.NoError(t, reports.Close())
 	require.True(t, killed, "the coordinator did not reach its points")
 
 	takeOver(t, first, trials)
