@@ -41,6 +41,10 @@ const (
 	// TurnPlace. NotFound: this replica has no such claim.
 	QueryTurn QueryKind = 200
 
+	// QueryTTL reads into N the ns that the key Name has left as of the last entry, or 0 if it has no
+	// lifetime. NotFound. Below cluster version 4 the answer is Unknown.
+	QueryTTL QueryKind = 201
+
 	// QueryScan reads the keys that begin with Name. Body is a page of KeyList, Limit entries and
 	// 1 MiB at most. The next page is asked for with After and Rev of this one. Compacted: what
 	// has changed since the page before is forgotten, so the reader begins again.

@@ -241,6 +241,8 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		return m.queryKey(q)
 	case command.QueryTurn:
 		return m.turns.Query(q)
+	case command.QueryTTL:
+		return m.queryTTL(q.Name)
 	case command.QueryScan, command.QueryChildren:
 		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.LastRev)
 	case command.QueryRange:

@@ -75,6 +75,18 @@ func (l *lapse) hasBelow(t *keys, prefix string) bool {
 	return false
 }
 
+// queryTTL answers QueryTTL.
+func (m *Machine) queryTTL(key string) command.Result {
+	if m.ClusterVersion < version.Fourth {
+		return command.Result{Code: command.Unknown}
+	}
+	r, ok := m.keys.get(key)
+	if !ok || m.lapseAt(m.clock).has(&r) {
+		return command.Result{Code: command.NotFound, Rev: m.LastRev}
+	}
+	return command.Result{Rev: m.LastRev, N: r.Left(m.clock, m.now())}
+}
+
 // expireNamed deletes the lapsed keys that a transaction names.
 func (t *keys) expireNamed(a *apply, c *command.Txn) {
 	l := a.m.lapseAt(a.Clock)

@@ -51,6 +51,9 @@ func init() {
 			return keyText(&e)
 		})
 	}
+	queries["ttl"] = func(s *script, a args) {
+		s.show(&command.Query{Kind: command.QueryTTL, Name: a.word(1)}, func([]byte) string { return "" })
+	}
 	for name, kind := range map[string]command.QueryKind{"scan": command.QueryScan, "children": command.QueryChildren} {
 		queries[name] = func(s *script, a args) {
 			q := &command.Query{Kind: kind, Name: a.option("prefix", ""), After: a.option("after", ""), Rev: command.Rev(a.number(a.option("rev", "0"))), Limit: a.number(a.option("limit", "0"))}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/keytable"
 )
 
 // readRange answers QueryRange. Unlike the pages of a scan, each answer stands alone.
@@ -21,7 +22,7 @@ func (t *keys) readRange(q *command.Query, lapsed *lapse, now command.Rev) comma
 		}
 		return !p.More
 	}
-	end := prefixEnd(q.Name)
+	end := keytable.PrefixEnd(q.Name)
 	if end == "" || q.After != "" && q.After < end {
 		end = q.After
 	}
@@ -34,14 +35,4 @@ func (t *keys) readRange(q *command.Query, lapsed *lapse, now command.Rev) comma
 		t.byName.Before(0, end)(visit)
 	}
 	return command.Result{Rev: now, Body: command.Append(make([]byte, 0, p.size), &p.KeyList)}
-}
-
-// prefixEnd returns the first string after all that have a prefix, or "" if there is none.
-func prefixEnd(prefix string) string {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] != 0xff {
-			return prefix[:i] + string([]byte{prefix[i] + 1})
-		}
-	}
-	return ""
 }

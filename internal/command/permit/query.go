@@ -29,7 +29,7 @@ func Query(q *command.Query) (Request, error) {
 		if q.Name != "" { // no key has the empty name: nodes read it to test for a quorum
 			r.name(Read, Key, q.Name)
 		}
-	case command.QueryTurn:
+	case command.QueryTurn, command.QueryTTL:
 		r.name(Read, Key, q.Name)
 	case command.QueryScan, command.QueryChildren, command.QueryRange:
 		r.prefix(Read, Key, q.Name)

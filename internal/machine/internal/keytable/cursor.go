@@ -106,3 +106,13 @@ func (t *Table) repack(spans ...span) {
 	}
 	t.pages.ReplaceOrInsert(span{spans[0].from, new(pack(all, t.epoch, 0))})
 }
+
+// PrefixEnd returns the first string after all that have a prefix, or "" if there is none.
+func PrefixEnd(prefix string) string {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] != 0xff {
+			return prefix[:i] + string([]byte{prefix[i] + 1})
+		}
+	}
+	return ""
+}

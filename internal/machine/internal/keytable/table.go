@@ -23,6 +23,15 @@ type Record struct {
 	Rank uint64 // 0 except in an index, where it is the indexed field
 }
 
+// Left returns the ns until r expires, given the cluster time and the real time. It is 0 if r has
+// expired or never does.
+func (r *Record) Left(clock, now uint64) uint64 {
+	if r.Real {
+		clock = now
+	}
+	return r.Due - min(r.Due, clock)
+}
+
 // Table is an ordered set of records. Reads may run concurrently; a write needs exclusive access.
 type Table struct {
 	pages *btree.BTreeG[span] // never empty; the first starts at the zero position
