@@ -31,8 +31,8 @@ func (m *Txn) Fields(k *codec.Coder) {
 	codec.List(k, &m.Submits)
 }
 
-// Problem says what is wrong with a transaction, whatever the state is.
-func (c *Txn) Problem() string {
+// Problem says what is wrong with a transaction at a cluster version, whatever the state is.
+func (c *Txn) Problem(clusterVersion uint8) string {
 	if max(len(c.Ops), len(c.Checks), len(c.Guards), len(c.Submits)) > MaxKeyOps {
 		return fmt.Sprintf("a transaction has at most %d operations, checks, guards and queues each", MaxKeyOps)
 	}
@@ -45,7 +45,7 @@ func (c *Txn) Problem() string {
 		}
 		size += len(op.Value)
 		switch {
-		case op.Kind < KeyPut || op.Kind > KeyAppend:
+		case !op.Kind.Known(clusterVersion):
 			return fmt.Sprintf("key operation %d is not known", op.Kind)
 		case op.Key == "" || len(op.Key) > longest:
 			return fmt.Sprintf("a key has 1 to %d bytes, not %d", longest, len(op.Key))
@@ -90,7 +90,16 @@ const (
 	KeyPut    KeyOpKind = 1
 	KeyDelete KeyOpKind = 2
 	KeyAppend KeyOpKind = 3 // put at Key + the next number of that directory, 20 digits
+
+	// KeyUpdate is KeyPut, except that a key which exists keeps its session and its lifetime. Those
+	// of the operation apply only to a new key. From version 4 on.
+	KeyUpdate KeyOpKind = 4
 )
+
+// Known reports whether a cluster version has the operation.
+func (k KeyOpKind) Known(clusterVersion uint8) bool {
+	return k >= KeyPut && k <= KeyAppend || k == KeyUpdate && clusterVersion >= version.Fourth
+}
 
 // KeyOp is one change of a Txn.
 type KeyOp struct {

@@ -102,8 +102,13 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 // temporary, and holds back its own gated tasks. So no key that holds tasks can expire.
 func updateGates(a *apply, c *command.Txn, answer *command.TxnAnswer) {
 	for i := range c.Ops {
-		key := answer.Done[i].Key
-		if op := &c.Ops[i]; op.Kind == command.KeyDelete || op.TTL != 0 || op.Session != 0 {
+		key, op := answer.Done[i].Key, &c.Ops[i]
+		ends := op.Kind == command.KeyDelete || op.TTL != 0 || op.Session != 0
+		if op.Kind == command.KeyUpdate { // only the record says which lifetime applies
+			r, ok := a.m.keys.get(key)
+			ends = !ok || r.Due != 0 || r.Session != 0
+		}
+		if ends {
 			a.m.tasks.OpenGate(&a.Step, key)
 		} else if i == len(c.Ops)-1 {
 			for j := range c.Submits {
@@ -119,7 +124,7 @@ func updateGates(a *apply, c *command.Txn, answer *command.TxnAnswer) {
 // The order of the checks is part of the answer. A caller whose lock is gone is told that,
 // and not that a key has changed, which the next holder may have done.
 func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
-	if why := c.Problem(); why != "" {
+	if why := c.Problem(a.ClusterVersion); why != "" {
 		return table.Invalid(why)
 	}
 	for i := range c.Guards {
@@ -232,15 +237,18 @@ func (t *keys) number(m *Machine, dir string) string {
 // put creates or replaces the record of a key.
 func (t *keys) put(a *apply, key string, op *command.KeyOp, at keytable.Cursor, made *changes) {
 	r := record{KeyEntry: command.KeyEntry{Key: key, Value: op.Value, Rev: made.next, Created: made.next, Session: op.Session}}
-	if at.Found {
-		old := at.Record()
-		r.Created, t.change.HadPrev, t.change.Prev = old.Created, true, old.KeyEntry
-		t.detach(&old)
-	}
 	if r.Real = op.TTL != 0 && op.RealTime; r.Real {
 		r.Due = table.Later(a.Now(), op.TTL)
 	} else if op.TTL != 0 {
 		r.Due = table.Later(a.Clock, op.TTL)
+	}
+	if at.Found {
+		old := at.Record()
+		r.Created, t.change.HadPrev, t.change.Prev = old.Created, true, old.KeyEntry
+		if op.Kind == command.KeyUpdate {
+			r.Session, r.Due, r.Real = old.Session, old.Due, old.Real
+		}
+		t.detach(&old)
 	}
 	t.change.Entry = r.KeyEntry
 	t.note(a, command.EventPut, made)

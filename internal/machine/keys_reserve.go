@@ -54,7 +54,7 @@ func (t *keys) used(r reservations) size {
 
 // covering returns the hold whose reservation a transaction uses.
 func (r reservations) covering(c *command.Txn) (hold command.HoldRef, ok bool) {
-	if len(c.Ops) != 1 || c.Ops[0].Kind != command.KeyPut {
+	if len(c.Ops) != 1 || c.Ops[0].Kind != command.KeyPut && c.Ops[0].Kind != command.KeyUpdate {
 		return hold, false
 	}
 	for i := range c.Guards {

@@ -51,7 +51,7 @@ func (s *size) add(op *command.KeyOp) {
 		s.dirs++
 		s.bytes += int64(dirSize(op.Key) + keySize(len(op.Key)+command.KeyDigits, len(op.Value)))
 		s.keys++
-	case command.KeyPut:
+	case command.KeyPut, command.KeyUpdate:
 		s.bytes += int64(keySize(len(op.Key), len(op.Value)))
 		s.keys++
 	}

@@ -106,6 +106,10 @@ func (s *script) txn(a args) *command.Txn {
 			key, rev, _ := strings.Cut(a.word(i+1), "=")
 			c.Checks = append(c.Checks, command.Check{Key: key, Rev: command.Rev(a.number(rev))})
 			i++
+		case w == "keep":
+			last().Kind = command.KeyUpdate
+		case w == "gated":
+			c.Submits[len(c.Submits)-1].Tasks[0].Gated = true
 		case w == "old":
 			last().WantOld = true
 		case name == "ttl":

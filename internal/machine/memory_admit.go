@@ -153,7 +153,7 @@ func (m *Machine) admitSession(h command.Headroom) command.Result {
 }
 
 func (m *Machine) txnGrowth(c *command.Txn) (more uint64, share command.Share) {
-	if _, reserved := m.locks.reserved.covering(c); reserved || c.Problem() != "" {
+	if _, reserved := m.locks.reserved.covering(c); reserved || c.Problem(m.ClusterVersion) != "" {
 		return 0, command.DataShare
 	}
 	if g := m.keys.growth(c); g.bytes > 0 {

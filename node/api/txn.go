@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
 
@@ -95,7 +96,7 @@ func buildTxn(req *pb.TxnRequest) (txn *command.Txn, accesses []permit.Access, e
 		txn.Checks = append(txn.Checks, command.Check{Key: check.Key, Rev: command.Rev(check.Revision)})
 		accesses = append(accesses, reading(permit.Key, check.Key))
 	}
-	if problem := txn.Problem(); problem != "" {
+	if problem := txn.Problem(version.Newest); problem != "" {
 		return nil, nil, invalid("%s", problem)
 	}
 	return txn, accesses, nil

@@ -335,3 +335,12 @@ func FuzzACommandChangesOnlyWhatItNames(f *testing.F) {
 		}
 	})
 }
+
+func TestAnUpdateOfAKeyIsAWriteAndIsUnknownAtAnOlderPinnedVersion(t *testing.T) {
+	c := &command.Cmd{Op: command.OpTxn, Body: command.Encode(&command.Txn{Ops: []command.KeyOp{{Kind: command.KeyUpdate, Key: "k"}}})}
+	r, err := Decoded(c, 4)
+	assert.NoError(t, err)
+	assert.Equal(t, []Access{{Action: Write, Kind: Key, Name: "k"}}, r.Accesses)
+	_, err = Pinned(c, 2)
+	assert.ErrorIs(t, err, ErrUnknown)
+}
