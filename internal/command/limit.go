@@ -70,13 +70,17 @@ type Taken struct {
 	Leased uint64 // beyond N
 	Left   uint64 // in the bucket
 	Stored Limit  // the limit that applied, if it is not that of the Take; with LimitRefuse only from version 3
+	Refill uint64 // ns until the bucket is full, counting leased tokens as spent; from version 4 on
 }
 
 func (m *Taken) Fields(k *codec.Coder) {
 	k.Uint64(&m.Leased)
 	k.Uint64(&m.Left)
-	if k.Has(version.Second) && (k.Reading || m.Stored != Limit{}) {
+	if k.Has(version.Second) && (k.Reading || m.Stored != Limit{} || m.Refill != 0) {
 		m.Stored.Fields(k)
+	}
+	if k.Has(version.Fourth) && (k.Reading || m.Refill != 0) {
+		k.Uint64(&m.Refill)
 	}
 }
 

@@ -65,6 +65,14 @@ func (b *bucket) wait(n uint64) uint64 {
 	return ns
 }
 
+// refill is how long it takes until nothing is owed. Answers have it from version 4 on.
+func (b *bucket) refill(a *table.Step) uint64 {
+	if b.owed == 0 || a.ClusterVersion < version.Fourth {
+		return 0
+	}
+	return (b.owed-1)/b.of.now.Tokens + 1
+}
+
 func (b *bucket) soonest() (at int) {
 	for i, l := range b.leases {
 		if l.end < b.leases[at].end {

@@ -181,7 +181,7 @@ func (t *Table) Bucket(a *table.Step, c *command.Bucket) command.Result {
 	case command.BucketReset:
 		b.owed, b.excess = leased, 0
 	}
-	r.Body = command.Encode(&command.Taken{Left: b.free()})
+	r.Body = command.Encode(&command.Taken{Left: b.free(), Refill: b.refill(a)})
 	t.file(b)
 	return r
 }
@@ -197,6 +197,7 @@ func (t *Table) serve(a *table.Step, b *bucket, s command.SessionID, c *command.
 		r.Stored = b.of.now
 	}
 	if c.N > free {
+		r.Refill = b.refill(a)
 		return command.Result{Code: command.Limited, N: b.wait(c.N), Body: command.Encode(&r)}
 	}
 	b.owed += c.N * b.of.now.Span
@@ -210,6 +211,7 @@ func (t *Table) serve(a *table.Step, b *bucket, s command.SessionID, c *command.
 		b.owed += n * b.of.now.Span
 		r.Leased, r.Left = n, r.Left-n
 	}
+	r.Refill = b.refill(a)
 	return command.Result{Body: command.Encode(&r)}
 }
 
