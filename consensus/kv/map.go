@@ -57,8 +57,8 @@ func (m Map[T]) Put(ctx context.Context, key string, v T, opts ...PutOption) (Re
 // meanwhile; if somebody has, fn runs again on the new value: it must not have other
 // effects. A key that does not exist is given to fn as the zero T. An error of fn ends the
 // update without a trace. The options are those of the write: a TTL or session that the key
-// had ends with it, unless it is given again. With a [OnceKey] it is one update however often
-// it is called. See [KV.Txn] for that, and for how contending callers take turns.
+// had ends with it, unless it is given again or kept by [KeepTTL]. With a [OnceKey] it is one update
+// however often it is called. See [KV.Txn] for that, and for how contending callers take turns.
 func (m Map[T]) Update(ctx context.Context, key string, fn func(*T) error, opts ...PutOption) (Rev, error) {
 	if fn == nil {
 		return 0, fmt.Errorf("update %s: %w: its function is nil", display.Quote(key), consensus.ErrInvalid)

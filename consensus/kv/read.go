@@ -22,6 +22,7 @@ type read struct {
 	from   command.Rev
 	resume bool
 	resync bool
+	exact  bool // the prefix is a whole key, and longer keys are left out
 
 	maxAge time.Duration
 	least  command.Rev
@@ -46,6 +47,9 @@ func Stale(maxAge time.Duration) ReadOption {
 // be given. A revision that has not happened is [consensus.ErrInvalid]; 0, which is what a
 // call returns that changed nothing, allows nothing.
 func AtLeast(r Rev) ReadOption { return func(o *read) { o.least = command.Rev(r) } }
+
+// wants reports whether a key with the prefix is one that the call is about.
+func (r *read) wants(prefix, key string) bool { return !r.exact || key == prefix }
 
 // reading puts the options of a read together.
 func reading(opts []ReadOption) read {
@@ -87,33 +91,33 @@ func (r *read) staleness() consensus.Staleness {
 
 // Get reads a key. [ErrNotFound] if it does not exist.
 func (k *KV) Get(ctx context.Context, key string, opts ...ReadOption) (Entry, error) {
-	e, _, err := k.get(ctx, key, state(opts))
-	return e, err
+	s := k.get(ctx, key, state(opts))
+	return s.entry, s.err
 }
 
-// get also returns whether others are queued for the key; see [command.KeyClaimed].
-func (k *KV) get(ctx context.Context, key string, r read) (_ Entry, mark uint8, _ error) {
+// get also returns what a transaction needs to know about the key.
+func (k *KV) get(ctx context.Context, key string, r read) seen {
 	if r.bad == nil {
 		r.bad = k.named(key)
 	}
 	if r.bad != nil {
-		return Entry{}, 0, fmt.Errorf("get %s: %w", display.Quote(key), r.bad)
+		return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), r.bad)}
 	}
 	res, err := k.keeper.QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: k.prefix + key}, r.staleness())
 	if err != nil {
-		return Entry{}, 0, fmt.Errorf("get %s: %w", display.Quote(key), err)
+		return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), err)}
 	}
 	var e command.KeyEntry
 	switch res.Code {
 	case command.OK:
 		if err := command.Decode(res.Body, &e); err != nil {
-			return Entry{}, 0, fmt.Errorf("get %s: %w", display.Quote(key), err)
+			return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), err)}
 		}
-		return k.entry(e), uint8(res.N), nil
+		return seen{entry: k.entry(e), mark: uint8(res.N), session: e.Session}
 	case command.NotFound:
-		return Entry{}, uint8(res.N), fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
+		return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound), mark: uint8(res.N)}
 	}
-	return Entry{}, 0, session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)
+	return seen{err: session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)}
 }
 
 // Scan yields the entries whose keys begin with prefix, sorted by key, as they all
@@ -155,7 +159,7 @@ const page = 1000
 
 // scan reads, page by page, all entries below name as they stood at one revision. Each
 // page also says what has changed in those before it, see [command.KeyList]; where that
-// is forgotten by now, it begins again.
+// is forgotten by now, it begins again. With r.exact it reads only the first entry.
 func (k *KV) scan(ctx context.Context, kind command.QueryKind, name string, r read) (command.Scanned, command.Rev, error) {
 	if r.bad == nil {
 		r.bad = k.fits("prefix", name, MaxKey)
@@ -164,6 +168,9 @@ func (k *KV) scan(ctx context.Context, kind command.QueryKind, name string, r re
 		return command.Scanned{}, 0, r.bad
 	}
 	begin := command.Query{Kind: kind, Name: k.prefix + name, Limit: page}
+	if r.exact {
+		begin.Limit = 1 // a key sorts before all others that begin with it
+	}
 	q, old, all := begin, r.staleness(), command.Scanned{}
 	for {
 		res, err := k.keeper.QueryStale(ctx, &q, old)
@@ -182,7 +189,7 @@ func (k *KV) scan(ctx context.Context, kind command.QueryKind, name string, r re
 		if err != nil {
 			return command.Scanned{}, 0, err
 		}
-		if !more {
+		if !more || r.exact {
 			return all, res.Rev, nil
 		}
 		q.After, q.Rev = after, res.Rev

@@ -40,27 +40,30 @@ func (k *KV) watchResyncing(ctx context.Context, prefix string, o read, yield fu
 				return context.Cause(ctx)
 			}
 		}
-		err = k.resync(ctx, prefix, known, deliver)
+		err = k.resync(ctx, prefix, read{exact: o.exact}, known, deliver)
 	}
 	return err
 }
 
 // resync delivers the difference between known and the current state, and watches on from there.
-func (k *KV) resync(ctx context.Context, prefix string, known mirror, deliver func(Change) bool) error {
-	all, rev, err := k.scan(ctx, command.QueryScan, prefix, read{})
+func (k *KV) resync(ctx context.Context, prefix string, o read, known mirror, deliver func(Change) bool) error {
+	all, rev, err := k.scan(ctx, command.QueryScan, prefix, o)
 	if err != nil {
 		return err
 	}
 	var current []Entry
 	for e := range all.Drain() {
-		current = append(current, k.entry(e))
+		if o.wants(prefix, k.relative(e.Key)) {
+			current = append(current, k.entry(e))
+		}
 	}
 	for _, c := range append(known.difference(current, Rev(rev)), Change{Kind: Synced, Rev: Rev(rev)}) {
 		if c.Resynced = true; !deliver(c) {
 			return nil
 		}
 	}
-	return k.watch(ctx, prefix, read{from: rev, resume: true}, deliver)
+	o.from, o.resume = rev, true
+	return k.watch(ctx, prefix, o, deliver)
 }
 
 // mirror is the state that a watcher has been told, by key.

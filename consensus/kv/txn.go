@@ -25,9 +25,10 @@ type Tx struct {
 
 // seen is what a key was at its first read: it stays that for the whole run.
 type seen struct {
-	entry Entry
-	err   error // nil or ErrNotFound
-	mark  uint8 // whether others were queued for the key; 0 if the cluster has no turns
+	entry   Entry
+	err     error // in Tx.reads, nil or ErrNotFound
+	mark    uint8 // whether others were queued for the key; 0 if the cluster has no turns
+	session command.SessionID
 }
 
 // TxnOption is an option of Txn.
@@ -192,9 +193,10 @@ func (tx *Tx) Get(key string) (Entry, error) {
 		was.entry.Value = bytes.Clone(was.entry.Value)
 		return was.entry, was.err
 	}
-	e, mark, err := tx.kv.get(tx.ctx, key, read{})
+	now := tx.kv.get(tx.ctx, key, read{})
+	e, err := now.entry, now.err
 	if err == nil || errors.Is(err, ErrNotFound) {
-		tx.reads[full] = seen{e, err, mark}
+		tx.reads[full] = now
 		e.Value = bytes.Clone(e.Value)
 	} else if tx.unread == nil {
 		tx.unread = err

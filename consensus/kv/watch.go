@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,21 @@ const empty = 1
 // With [Stale] or [AtLeast] the Init entries may be old; the changes since then follow. A
 // node has at most 65 536 watches ([consensus.ErrOverloaded]).
 func (k *KV) Watch(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[Change, error] {
+	return k.changes(ctx, prefix, reading(opts))
+}
+
+// WatchKey is [KV.Watch] for one key, without the longer keys that begin with it. If the key does not
+// exist, it starts with Synced.
+//
+// The node watches the key as a prefix and drops the rest. So its role must be allowed to read that
+// prefix, and changes of the longer keys count towards [ErrCompacted].
+func (k *KV) WatchKey(ctx context.Context, key string, opts ...ReadOption) iter.Seq2[Change, error] {
 	r := reading(opts)
+	r.exact, r.bad = true, cmp.Or(r.bad, k.named(key))
+	return k.changes(ctx, key, r)
+}
+
+func (k *KV) changes(ctx context.Context, prefix string, r read) iter.Seq2[Change, error] {
 	if r.resume && (r.stale || r.least > 0) && r.bad == nil {
 		r.bad = fmt.Errorf("%w: From reads no state that could be old: it takes no Stale and no AtLeast", consensus.ErrInvalid)
 	}
@@ -107,7 +122,7 @@ func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change
 			return err
 		}
 		for e := range all.Drain() {
-			if !yield(Change{Kind: Init, Entry: k.entry(e)}) {
+			if o.wants(prefix, k.relative(e.Key)) && !yield(Change{Kind: Init, Entry: k.entry(e)}) {
 				return nil
 			}
 		}
@@ -115,6 +130,9 @@ func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change
 			return nil
 		}
 		o.from = rev
+	}
+	if o.exact {
+		yield = only(prefix, yield)
 	}
 	told := !o.resume // the first Synced of the stream repeats ours
 	for u, err := range k.keeper.Watch(ctx, command.TopicKeys, k.prefix+prefix, o.from) {
@@ -137,6 +155,30 @@ func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// only passes on the changes of one key. It holds each back until it knows whether that is the key's
+// last in the transaction. A Synced in between is dropped, or a watcher could resume after a change
+// that it has not seen.
+func only(key string, yield func(Change) bool) func(Change) bool {
+	var held Change
+	return func(c Change) bool {
+		if c.Kind == Synced {
+			return held.Kind != 0 || yield(c)
+		}
+		if c.Entry.Key == key {
+			if held.Kind != 0 && !yield(held) {
+				return false
+			}
+			held = c
+		}
+		if !c.Last || held.Kind == 0 {
+			return true
+		}
+		c, held = held, Change{}
+		c.Last = true
+		return yield(c)
+	}
 }
 
 func (k *KV) change(u consensus.Update) (Change, error) {

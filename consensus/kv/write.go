@@ -74,7 +74,7 @@ func Ephemeral(s *session.Session) PutOption {
 }
 
 // TTL deletes the key after d of cluster time, which stands still while nobody leads. A
-// later Put without a TTL lets the key stay.
+// later Put without a TTL makes the key permanent, unless it has [KeepTTL].
 func TTL(d time.Duration) PutOption {
 	return putOption(func(w *write) { w.lifetime("TTL", d, false) })
 }
@@ -272,6 +272,9 @@ func commit[T any](ctx context.Context, k *KV, r request, give func([]command.Ke
 // once or by Retry.
 func send[T any](ctx context.Context, k *KV, r request, txn *command.Txn, give func([]command.KeyDone, Rev) T) (v T, err error) {
 	key, err := r.name(k.prefix, txn)
+	if err == nil {
+		err = k.requireVersion(ctx, txn)
+	}
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -37,9 +38,13 @@ func remoteUses(t *testing.T, r *site.Remote, name string) (reads, writes map[st
 		"scan":     firstErr(keys.Scan(ctx, name)),
 		"children": firstErr(keys.Children(ctx, name)),
 		"watch":    firstErr(keys.Watch(ctx, name, kv.From(0))),
+		"one key":  firstErr(keys.WatchKey(ctx, name)),
+		"ttl":      errOf(keys.TTL(ctx, name)),
 	}
-	if errors.Is(reads["get"], kv.ErrNotFound) {
-		reads["get"] = nil
+	for _, use := range []string{"get", "ttl"} {
+		if errors.Is(reads[use], kv.ErrNotFound) {
+			reads[use] = nil
+		}
 	}
 	id, err := q.Submit(ctx, 1)
 	if err != nil {
@@ -47,6 +52,7 @@ func remoteUses(t *testing.T, r *site.Remote, name string) (reads, writes map[st
 	}
 	return reads, map[string]error{
 		"put":    errOf(keys.Put(ctx, name, nil)),
+		"keep":   errOf(keys.Put(ctx, name, nil, kv.KeepTTL())),
 		"delete": errOf(keys.Delete(ctx, name)),
 		"append": errOf(keys.Append(ctx, name+"/", nil)),
 		"txn": errOf(keys.Txn(ctx, func(tx *kv.Tx) error {
@@ -99,6 +105,23 @@ func TestExportAllowsItsNamesAndNoOthers(t *testing.T) {
 		require.ErrorIs(t, errOf(q.Submit(ctx, 1, workqueue.After(hidden))), site.ErrNotExported)
 		must(q.Submit(ctx, 2, workqueue.After(must(q.Submit(ctx, 1))(t))))(t)
 		require.ErrorIs(t, q.Cancel(ctx, hidden, ""), workqueue.ErrNotFound)
+	})
+}
+
+func TestAnotherSiteTouchesAndDeletesOnlyKeysThatItMayWrite(t *testing.T) {
+	testsize.Medium(t)
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		_, nyc, remote := pair(f, site.Export{Read: []string{"ro/"}, Write: []string{"rw/"}})
+		ctx, keys := within(t, time.Minute), remote.KV("")
+		for _, key := range []string{"ro/k", "rw/k", "rw/k2"} {
+			must(nyc.Node(0).KV("").Put(ctx, key, nil))(t)
+		}
+		require.ErrorIs(t, errOf(keys.Touch(ctx, "ro/k", kv.TTL(time.Hour))), site.ErrNotExported)
+		require.ErrorIs(t, errOf(keys.DeletePrefix(ctx, "ro/")), site.ErrNotExported)
+		must(keys.Touch(ctx, "rw/k", kv.TTL(time.Hour)))(t)
+		must(keys.Put(ctx, "rw/k", nil, kv.KeepTTL()))(t)
+		require.InDelta(t, 60, must(keys.TTL(ctx, "rw/k"))(t).Minutes(), 1)
+		require.Equal(t, 2, must(keys.DeletePrefix(ctx, "rw/"))(t))
 	})
 }
 

@@ -1,0 +1,106 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// KeepTTL makes a write leave the expiry of an existing key as it is: its [TTL] or [Retain] runs on,
+// it stays [Ephemeral], or it stays permanent. If those options are given too, they apply only when
+// the write creates the key. It needs cluster version 4.
+func KeepTTL() PutOption {
+	return putOption(func(w *write) {
+		if w.op.Kind == command.KeyDelete || w.op.Kind == command.KeyAppend {
+			w.refuse(consensus.ErrInvalid, "KeepTTL is only for a put, which can replace a key")
+			return
+		}
+		w.op.Kind = command.KeyUpdate
+	})
+}
+
+// requireVersion fails if txn has an operation that the cluster does not know yet.
+func (k *KV) requireVersion(ctx context.Context, txn *command.Txn) error {
+	for i := range txn.Ops {
+		if txn.Ops[i].Kind == command.KeyUpdate {
+			return k.keeper.RequireVersion(ctx, version.Fourth)
+		}
+	}
+	return nil
+}
+
+// TTL returns the time that is left of a key's [TTL] or [Retain], or 0 if it has neither. An idle
+// cluster records its clock once a second, so the result can be that much too long.
+//
+// The error is [ErrNotFound] if the key does not exist. It needs cluster version 4.
+func (k *KV) TTL(ctx context.Context, key string) (time.Duration, error) {
+	what := "read the TTL of " + display.Quote(key)
+	err := k.named(key)
+	if err == nil {
+		err = k.keeper.RequireVersion(ctx, version.Fourth)
+	}
+	var res command.Result
+	if err == nil {
+		res, err = k.keeper.Query(ctx, &command.Query{Kind: command.QueryTTL, Name: k.prefix + key})
+	}
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("%s: %w", what, err)
+	case res.Code == command.NotFound:
+		return 0, fmt.Errorf("%s: %w", what, ErrNotFound)
+	case res.Code != command.OK:
+		return 0, session.Refused(what, res)
+	}
+	return time.Duration(res.N), nil
+}
+
+// Touch gives an existing key a new lifetime, which counts from now, and keeps its value and its
+// session. opts are those of [KV.Put], and must include [TTL] or [Retain]:
+//
+//	_, err := store.Touch(ctx, "cart/7", kv.TTL(time.Hour))
+//
+// It is a [KV.Txn] that writes the value back, so it never undoes another write or revives an expired
+// key. The key gets a new revision, which is returned, and watchers see a Put.
+//
+// The error is [ErrNotFound] if the key does not exist, and otherwise one of Txn.
+func (k *KV) Touch(ctx context.Context, key string, opts ...PutOption) (Rev, error) {
+	w := k.write(command.KeyPut, key, nil, opts)
+	if w.op.TTL == 0 || w.op.Kind != command.KeyPut {
+		w.refuse(consensus.ErrInvalid, "give the new lifetime with TTL or Retain, and without KeepTTL")
+	}
+	if w.bad != nil {
+		return 0, fmt.Errorf("touch %s: %w", display.Quote(key), w.bad)
+	}
+	var once []TxnOption
+	if w.once != nil {
+		once = append(once, OnceKeyOf(w.once.id, digested(&command.Txn{Checks: w.checks, Ops: []command.KeyOp{w.op}})))
+		w.once = nil
+	}
+	rewrite := func(tx *Tx) error {
+		e, err := tx.Get(key)
+		if errors.Is(err, ErrNotFound) {
+			return ErrNotFound
+		}
+		same := w
+		if same.op.Value = e.Value; same.op.Session == 0 {
+			same.op.Session = tx.reads[w.op.Key].session
+		}
+		tx.add(same)
+		return err
+	}
+	rev, err := k.Txn(ctx, rewrite, once...)
+	if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
+		rev, err = k.Txn(ctx, rewrite, once...) // the key's session may have ended after the read
+	}
+	if err != nil {
+		return 0, fmt.Errorf("touch %s: %w", display.Quote(key), err)
+	}
+	return rev, nil
+}
