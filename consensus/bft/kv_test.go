@@ -1,0 +1,51 @@
+package bft_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+)
+
+func TestKeysAreTouchedWatchedAndDeletedByPrefixButATTLIsNeitherReadNorKept(t *testing.T) {
+	testsize.Medium(t)
+	inBubble(t, func(t *testing.T, r *rig) {
+		ctx, store := r.within(time.Minute), r.dial("alice").KV("alice/")
+		first, err := store.Put(ctx, "k", []byte("v"), kv.TTL(5*time.Second))
+		require.NoError(t, err)
+		_, err = store.Put(ctx, "k2", nil)
+		require.NoError(t, err)
+
+		_, read := store.TTL(ctx, "k")
+		_, kept := store.Put(ctx, "k", nil, kv.KeepTTL())
+		for _, err := range []error{read, kept} {
+			require.ErrorIs(t, err, consensus.ErrVersion)
+			require.ErrorAs(t, err, new(*consensus.VersionError))
+			require.ErrorContains(t, err, "not offered in Byzantine mode")
+		}
+
+		_, err = store.Touch(ctx, "k", kv.TTL(time.Hour))
+		require.NoError(t, err)
+		time.Sleep(10 * time.Second)
+		deleted, err := store.DeletePrefix(ctx, "")
+		require.NoError(t, err)
+		require.Equal(t, 2, deleted)
+
+		var seen []string
+		for c, err := range store.WatchKey(ctx, "k", kv.From(first)) {
+			require.NoError(t, err)
+			if c.Kind != kv.Synced {
+				seen = append(seen, fmt.Sprintf("%v %s=%s %t", c.Kind, c.Entry.Key, c.Entry.Value, c.Last))
+			}
+			if c.Kind == kv.Delete {
+				break
+			}
+		}
+		require.Equal(t, []string{"Put k=v true", "Delete k= true"}, seen)
+	})
+}

@@ -1,0 +1,28 @@
+package bft
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// RequireVersion is called by session.Keeper before a call that needs a newer cluster version.
+func (c *cluster) RequireVersion(ctx context.Context, need int) error {
+	res, err := c.Query(ctx, &command.Query{Kind: command.QueryVersion})
+	if have := max(int(res.N), version.First); err == nil && have < need {
+		return notOfferedError{&consensus.VersionError{Need: need, Have: have}}
+	}
+	return err
+}
+
+// notOfferedError replaces the advice to finalize the cluster, which Byzantine mode cannot follow.
+type notOfferedError struct{ *consensus.VersionError }
+
+func (e notOfferedError) Error() string {
+	return fmt.Sprintf("this call is not offered in Byzantine mode: it needs cluster version %d, and the replicas stay at version %d", e.Need, e.Have)
+}
+
+func (e notOfferedError) Unwrap() error { return e.VersionError }
