@@ -24,6 +24,9 @@ type lease struct {
 	until time.Time
 	rest  uint64 // tokens that the cluster had left
 
+	full   time.Time // when the bucket would be full if the unused tokens went back
+	period float64   // ns in which one token comes back; 0 if the cluster does not say when it is full
+
 	sent  time.Time // when the cluster was asked last
 	taken uint64    // tokens since then
 	crowd uint64    // tokens that waiting callers need
@@ -49,12 +52,16 @@ func (e *lease) take(limit *command.Limit, n uint64, now time.Time) (r Result, d
 	case n <= e.left && !over(e.until, now):
 		e.left -= n
 		e.taken += n
-		return Result{OK: true, Remaining: int(e.left + e.rest)}, true
+		reset := e.resetAfter(now) + time.Duration(float64(n)*e.period)
+		e.full = now.Add(reset)
+		return Result{OK: true, Remaining: int(e.left + e.rest), ResetAfter: reset}, true
 	case e.short > 0 && n >= e.short && now.Before(e.again):
-		return Result{Remaining: int(e.rest), RetryAfter: e.ready.Sub(now)}, true
+		return Result{Remaining: int(e.rest), RetryAfter: e.ready.Sub(now), ResetAfter: e.resetAfter(now)}, true
 	}
 	return r, false
 }
+
+func (e *lease) resetAfter(now time.Time) time.Duration { return max(e.full.Sub(now), 0) }
 
 // request gives back what is left, so that the answer alone says what there is from now on:
 // whatever becomes of the command, nothing is taken twice.
@@ -84,12 +91,21 @@ func (e *lease) answered(c *command.Take, d decision, now time.Time) Result {
 	e.limit, e.left, e.rest, e.short = c.Limit, d.leased, uint64(d.Remaining)-d.leased, 0
 	stored := cmp.Or(d.stored, c.Limit)
 	e.most = uint64(min(float64(life/2)*float64(stored.Tokens)/float64(stored.Span), maxBurst))
+	if e.period = 0; d.ResetAfter > 0 {
+		e.period = float64(stored.Span) / float64(stored.Tokens)
+		d.ResetAfter -= time.Duration(float64(d.leased) * e.period) // like Remaining, it counts them as not taken
+	}
+	e.full = now.Add(d.ResetAfter)
 	if d.OK {
 		e.taken += c.N
 		e.until = e.sent.Add(life * 9 / 10) // the cluster adds a tenth on its side
 		return d.Result
 	}
 	d.RetryAfter = max(d.RetryAfter, pause(&c.Limit))
+	if e.period > 0 { // a bucket is not full before it has enough
+		d.ResetAfter = max(d.ResetAfter, d.RetryAfter)
+		e.full = now.Add(d.ResetAfter)
+	}
 	e.short, e.ready, e.again = c.N, now.Add(d.RetryAfter), now.Add(min(d.RetryAfter, time.Second))
 	return d.Result
 }

@@ -81,6 +81,10 @@ type Result struct {
 	Remaining  int           // tokens that the key has left, as far as this node knows
 	RetryAfter time.Duration // when not OK: there are not enough before that
 	Mode       Mode          // how it was decided: Strict also where Burst is below 5, which leaves nothing to share
+
+	// ResetAfter is the time until the key's bucket is full if nothing more is taken, as for the header
+	// X-RateLimit-Reset. In mode Leased it is this node's estimate. It is 0 below cluster version 4.
+	ResetAfter time.Duration
 }
 
 // ErrLimited is returned by [Limiter.Wait] when its ctx ends before there are enough tokens.

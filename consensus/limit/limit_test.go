@@ -49,7 +49,7 @@ func TestOneNodeHasTheWholeBurstAndWhatComesBack(t *testing.T) {
 			l := nodetest.New(t, 1).Node(0).Limiter("api", limit.Limit{Rate: 10, Burst: 20, Mode: mode})
 			require.Equal(t, 20, greedy(t, l, "ann"))
 			r := allow(t, l, "ann", 1)
-			require.Equal(t, limit.Result{Mode: mode, RetryAfter: r.RetryAfter}, r)
+			require.Equal(t, limit.Result{Mode: mode, RetryAfter: r.RetryAfter, ResetAfter: r.ResetAfter}, r)
 			require.LessOrEqual(t, r.RetryAfter, 100*time.Millisecond)
 			time.Sleep(r.RetryAfter)
 			require.True(t, allow(t, l, "ann", 1).OK, "%v: after RetryAfter there is one", mode)
@@ -190,10 +190,43 @@ func TestAnUnknownDecisionIsMadeOnce(t *testing.T) {
 		for range 2 {
 			r, err := consensus.Retry[limit.Result](t.Context(), err)
 			require.NoError(t, err)
-			require.Equal(t, limit.Result{OK: true, Remaining: 1, Mode: limit.Strict}, r)
+			require.Equal(t, limit.Result{OK: true, Remaining: 1, Mode: limit.Strict, ResetAfter: r.ResetAfter}, r)
 		}
 		require.True(t, allow(t, l, "k", 1).OK)
 		require.False(t, allow(t, l, "k", 1).OK)
+	})
+}
+
+func TestResetAfterIsWhenTheBucketIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := nodetest.New(t, 1).Node(0).Limiter("login", limit.Limit{Rate: 3, Per: time.Hour})
+		peek := func() limit.Result {
+			r, err := l.Peek(t.Context(), "k", 0)
+			require.NoError(t, err)
+			return r
+		}
+		require.Zero(t, peek().ResetAfter)
+		require.Equal(t, 20*time.Minute, allow(t, l, "k", 1).ResetAfter)
+		time.Sleep(time.Minute)
+		require.InDelta(t, 39, allow(t, l, "k", 1).ResetAfter.Minutes(), 0.01, "a part of a token counts")
+		refused := allow(t, l, "k", 2)
+		require.False(t, refused.OK)
+		require.InDelta(t, 39, refused.ResetAfter.Minutes(), 0.01)
+		time.Sleep(peek().ResetAfter - time.Second)
+		require.Equal(t, 2, peek().Remaining)
+		time.Sleep(time.Second)
+		require.Equal(t, limit.Result{OK: true, Remaining: 3, Mode: limit.Strict}, peek())
+	})
+}
+
+func TestResetAfterCountsOnlyTheLeasedTokensThatWereTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := nodetest.New(t, 1).Node(0).Limiter("api", limit.Limit{Rate: 10, Burst: 100})
+		start := time.Now()
+		for taken := 1; taken <= 102; taken++ { // the last two are refused, the second one without asking
+			r := allow(t, l, "k", 1)
+			require.InDelta(t, float64(min(taken, 100))/10-time.Since(start).Seconds(), r.ResetAfter.Seconds(), 0.05, "call %d", taken)
+		}
 	})
 }
 
@@ -204,7 +237,7 @@ func TestANamedCallTakesItsTokensOnce(t *testing.T) {
 			l := c.Node(i).Limiter("mails", limit.Limit{Rate: 10, Per: time.Hour})
 			r, err := l.Allow(t.Context(), "k", 4, limit.OnceKey("mail 17"))
 			require.NoError(t, err)
-			require.Equal(t, limit.Result{OK: true, Remaining: 6, Mode: limit.Strict}, r)
+			require.Equal(t, limit.Result{OK: true, Remaining: 6, Mode: limit.Strict, ResetAfter: 24 * time.Minute}, r)
 			_, err = l.Allow(t.Context(), "k", 5, limit.OnceKey("mail 17"))
 			require.ErrorIs(t, err, consensus.ErrKeyTaken)
 		}

@@ -219,7 +219,7 @@ func (l *Limiter) decide(c *command.Take, res command.Result) (d decision, err e
 			l.warn(has.Stored)
 		}
 		d.leased, d.stored = has.Leased, has.Stored
-		d.Result = Result{OK: res.Code == command.OK, Remaining: int(has.Left + has.Leased)}
+		d.Result = Result{OK: res.Code == command.OK, Remaining: int(has.Left + has.Leased), ResetAfter: time.Duration(has.Refill)}
 		if !d.OK {
 			d.RetryAfter = time.Duration(res.N)
 		}
