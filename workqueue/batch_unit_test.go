@@ -197,6 +197,11 @@ func TestAHandlerCanBeTestedWithAHandmadeTask(t *testing.T) {
 	require.NoError(t, errors.Join(err, task.Checkpoint(1), task.SetResult(1), task.Context().Err()))
 	task.SetProgress(TaskProgress{})
 	task.SetOutcome(nil)
+	require.NotPanics(t, func() {
+		_, _ = task.Resume(nil)
+		_, _ = task.Checkpoint(nil), task.SetResult(nil)
+	})
+	require.Error(t, task.SetResult(make(chan int)), "a result that cannot be encoded fails in a test too")
 }
 
 func TestTimeoutStillFreesTheKeyOfACancelledBatch(t *testing.T) {

@@ -17,7 +17,7 @@
 // Use one queue for each kind of task. A queue keeps its tasks until some node handles it and can
 // decode them, so different versions of a program can share it.
 //
-//   - [Queue.Submit] and [Queue.SubmitAll] take options such as [Delay], [Priority], [OrderKey], [Unique], [After] and [InTx].
+//   - [Queue.Submit], [Queue.SubmitSlice] and [Queue.SubmitAll] take options such as [Delay], [Priority], [OrderKey], [Unique], [After] and [InTx].
 //   - [Queue.Wait] returns the result of a task, and [Queue.Cancel] stops it.
 //   - A [Handler] can return [Snooze], [RetryAfter], [Dead] or [Discard] to choose what happens next.
 //   - [Queue.Reserve] gives one task to a loop of your own.

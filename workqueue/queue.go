@@ -193,6 +193,17 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 	return ids, err
 }
 
+// SubmitSlice is [Queue.SubmitAll] for payloads that all have the same options.
+func (q *Queue[T]) SubmitSlice(ctx context.Context, payloads []T, opts ...TaskOption) ([]TaskID, error) {
+	return q.SubmitAll(ctx, func(yield func(T, []TaskOption) bool) {
+		for _, p := range payloads {
+			if !yield(p, nil) {
+				return
+			}
+		}
+	}, opts...)
+}
+
 // maxTasks bounds the tasks of one SubmitAll.
 const maxTasks = 16384
 

@@ -326,6 +326,30 @@ func TestSubmitAllIsOneCommit(t *testing.T) {
 	})
 }
 
+func TestSubmitSliceKeepsTheOrderAndAppliesItsOptionsToAll(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		q, err := Open[string](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		_, err = q.SubmitSlice(t.Context(), []string{"a", "b"}, Delay(-1))
+		require.ErrorIs(t, err, consensus.ErrInvalid)
+		none, err := q.SubmitSlice(t.Context(), nil)
+		require.NoError(t, err)
+		require.Empty(t, none)
+
+		start, payloads := time.Now(), []string{"a", "b", "c"}
+		ids, err := q.SubmitSlice(t.Context(), payloads, Delay(time.Minute))
+		require.NoError(t, err)
+		require.Len(t, ids, len(payloads))
+		for range payloads {
+			r, err := q.Reserve(t.Context(), time.Minute)
+			require.NoError(t, err)
+			require.GreaterOrEqual(t, time.Since(start), time.Minute)
+			require.Equal(t, ids[slices.Index(payloads, r.Payload)], r.ID)
+			require.NoError(t, r.Ack(t.Context()))
+		}
+	})
+}
+
 func TestHandleReturnsWhenItsHandlersHave(t *testing.T) {
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		q, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
