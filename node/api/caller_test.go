@@ -88,6 +88,7 @@ func TestEachCallerIsHeldToThePolicy(t *testing.T) {
 		for method, fields := range map[string]string{
 			"Lock": in + `"name":"r"`, "Campaign": in + `"name":"r"`, "GetLeader": `"name":"x"`, "WatchLeader": `"name":"x"`,
 			"Get": `"key":"x"`, "Scan": ``, "Watch": ``, "Put": `"key":"r"`, "Delete": `"key":"r"`, "Txn": `"checks":[{"key":"x"}],"writes":[{"key":"a"}]`,
+			"GetTTL": `"key":"x"`, "Touch": `"key":"r","ttlMs":1`, "DeletePrefix": `"prefix":"r"`,
 			"GetCounter": `"name":"x"`, "AddCounter": `"name":"r"`, "Allow": `"name":"r"`,
 			"SubmitTask": `"queue":"r"`, "WaitTask": `"queue":"x"`, "ReserveTask": in + `"queue":"r"`,
 			"RegisterService": in + `"name":" Clatter-Gateway"`, "LookupService": `"name":"x"`, "WatchService": `"name":"x"`,

@@ -37,5 +37,8 @@ func (h *Handler) allow(ctx context.Context, c *caller, req *pb.AllowRequest) (*
 	}
 	terms := limit.Limit{Rate: req.Rate, Per: fromMillis(req.PerMs), Burst: int(req.Burst), Mode: limit.Strict, OnMismatch: limit.UseStored}
 	r, err := limit.New(h.keeper, &h.leases, req.Name, terms).Allow(ctx, req.Key, int(cmp.Or(req.Tokens, 1)), opts...)
-	return &pb.AllowResponse{Allowed: r.OK, Remaining: uint32(min(r.Remaining, math.MaxInt32)), RetryAfterMs: toMillis(r.RetryAfter + time.Millisecond - 1)}, err
+	return &pb.AllowResponse{
+		Allowed: r.OK, Remaining: uint32(min(r.Remaining, math.MaxInt32)),
+		RetryAfterMs: toMillis(r.RetryAfter + time.Millisecond - 1), ResetAfterMs: toMillis(r.ResetAfter + time.Millisecond - 1),
+	}, err
 }

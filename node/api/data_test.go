@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +55,68 @@ func TestKeysAreWrittenOnlyUnderTheirConditions(t *testing.T) {
 		defer cancel()
 		lines := c.send(ctx, "Watch", fmt.Sprintf(`{"afterRevision":%q}`, rev)).Body.String()
 		require.Equal(t, []string{"DELETE", "PUT", "PUT", "DELETE"}, regexp.MustCompile("INIT|PUT|DELETE").FindAllString(lines, -1))
+	})
+}
+
+func TestATTLIsReadKeptAndExtended(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		left := func() float64 {
+			ms, err := strconv.ParseFloat(c.ok("GetTTL", `{"key":"a"}`).get("ttlMs"), 64)
+			require.NoError(t, err)
+			return ms
+		}
+		c.fails("not-found", "GetTTL", `{"key":"a"}`)
+		c.fails("not-found", "Touch", `{"key":"a","ttlMs":1}`)
+		first := c.ok("Put", `{"key":"a","ttlMs":60000}`).get("revision")
+		time.Sleep(20 * time.Second)
+		c.ok("Put", `{"key":"a","value":"MQ==","keepTtl":true}`)
+		require.InDelta(t, 40_000, left(), 1000)
+
+		c.fails("conflict", "Touch", `{"key":"a","ttlMs":1,"ifRevision":%q}`, first)
+		c.fails("invalid", "Touch", `{"key":"a"}`)
+		c.fails("invalid", "Txn", `{"writes":[{"key":"a","delete":true,"keepTtl":true}]}`)
+		held := c.ok("Lock", `{"session":%q,"name":"l"}`, c.session()).get("hold")
+		c.ok("Touch", `{"key":"a","ttlMs":90000,"guard":%q}`, held)
+		c.ok("Unlock", `{"hold":%q}`, held)
+		c.fails("lost", "Touch", `{"key":"a","ttlMs":1,"guard":%q}`, held)
+		require.InDelta(t, 90_000, left(), 1000)
+		require.Equal(t, "MQ==", c.ok("Get", `{"key":"a"}`).get("value"))
+	})
+}
+
+func TestOneKeyIsWatchedWhileItsPrefixIsDeleted(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		c.ok("Txn", `{"writes":[{"key":"a"},{"key":"ab"},{"key":"ac"},{"key":"b"}]}`)
+		c.fails("invalid", "Watch", `{"prefix":"a","key":"a"}`)
+		c.fails("invalid", "DeletePrefix", `{}`)
+		for key, want := range map[string]string{"ab": `INIT "ab"`, "aa": ""} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			require.Equal(t, want, watched(c.send(ctx, "Watch", fmt.Sprintf(`{"key":%q}`, key))))
+			cancel()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		watch := make(chan reply, 1)
+		go func() { watch <- c.send(ctx, "Watch", `{"key":"a"}`) }()
+		time.Sleep(time.Second)
+		require.Equal(t, "3", c.ok("DeletePrefix", `{"prefix":"a"}`).get("deleted"))
+		require.Equal(t, `INIT "a" DELETE "a"`, watched(<-watch))
+		require.Equal(t, "b", c.ok("Scan", `{}`).get("entries.0.key"))
+	})
+}
+
+// watched returns the kinds and keys that a watch has printed.
+func watched(r reply) string {
+	var all []string
+	for _, m := range regexp.MustCompile(`(INIT|PUT|DELETE).*?"key": ?("\w+")`).FindAllStringSubmatch(r.Body.String(), -1) {
+		all = append(all, m[1:]...)
+	}
+	return strings.Join(all, " ")
+}
+
+func TestAllowSaysWhenTheBucketIsFull(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		require.Equal(t, "1500", c.ok("Allow", `{"name":"l","rate":2,"burst":5,"tokens":3}`).get("resetAfterMs"))
 	})
 }
 

@@ -1,10 +1,15 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 )
@@ -36,6 +41,45 @@ func (h *Handler) scan(ctx context.Context, c *caller, req *pb.ScanRequest) (*pb
 		}
 		return res, sizeOf(res), err
 	})
+}
+
+func (h *Handler) deletePrefix(ctx context.Context, c *caller, req *pb.DeletePrefixRequest) (*pb.DeletePrefixResponse, error) {
+	write := permit.Access{Action: permit.Write, Kind: permit.Key, Name: req.Prefix, Prefix: true}
+	if err := h.authorize(c, command.OpTxn, write, readingPrefix(req.Prefix)); err != nil {
+		return nil, err
+	}
+	opts, err := h.guardOption(c, req.Guard)
+	if err == nil {
+		err = c.answer.await(ctx, kv.MaxValue) // the call holds one page of keys at a time
+	}
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := h.keys.DeletePrefix(ctx, req.Prefix, opts...)
+	if errors.Is(err, consensus.ErrUnknown) || err != nil && deleted > 0 {
+		return nil, refuse(consensus.ErrUnknown, "at least %d keys are deleted, so repeat the call for the rest: %v", deleted, cmp.Or(context.Cause(ctx), err))
+	}
+	return &pb.DeletePrefixResponse{Deleted: uint32(deleted)}, guardError(err)
+}
+
+// guardOption returns the option for a request's guard, if it has one.
+func (h *Handler) guardOption(c *caller, id *string) ([]kv.PutOption, error) {
+	if id == nil {
+		return nil, nil
+	}
+	_, g, err := findGrant[*hold](h, c, *id)
+	if err != nil {
+		return nil, err
+	}
+	return []kv.PutOption{kv.Guard(g)}, nil
+}
+
+// guardError reports a stale guard as Txn does.
+func guardError(err error) error {
+	if errors.Is(err, lock.ErrStaleToken) {
+		return errGrantEnded
+	}
+	return err
 }
 
 var changeKinds = map[kv.Kind]pb.Change_Kind{kv.Init: pb.Change_INIT, kv.Synced: pb.Change_SYNCED, kv.Put: pb.Change_PUT, kv.Delete: pb.Change_DELETE}

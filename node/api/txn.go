@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -15,7 +16,7 @@ import (
 )
 
 func (h *Handler) put(ctx context.Context, c *caller, req *pb.PutRequest) (*pb.WriteResponse, error) {
-	w := &pb.TxnRequest_Write{Key: req.Key, Value: req.Value, Session: req.Session, TtlMs: req.TtlMs}
+	w := &pb.TxnRequest_Write{Key: req.Key, Value: req.Value, Session: req.Session, TtlMs: req.TtlMs, KeepTtl: req.KeepTtl}
 	return h.txn(ctx, c, singleWrite(w, req.IfRevision, req.Guard, req.RequestId))
 }
 
@@ -42,6 +43,11 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 	}
 	if err := h.authorize(c, command.OpTxn, accesses...); err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(req.Writes, (*pb.TxnRequest_Write).GetKeepTtl) {
+		if err := h.keeper.RequireVersion(ctx, version.Fourth); err != nil {
+			return nil, err
+		}
 	}
 	first := accesses[0].Name
 	sum, err := requestDigest(req)
@@ -82,8 +88,11 @@ func buildTxn(req *pb.TxnRequest) (txn *command.Txn, accesses []permit.Access, e
 	txn = new(command.Txn)
 	for _, w := range req.Writes {
 		op := command.KeyOp{Kind: command.KeyPut, Key: w.Key, Value: w.Value, TTL: uint64(fromMillis(w.TtlMs))}
+		if w.KeepTtl {
+			op.Kind = command.KeyUpdate
+		}
 		if w.Delete {
-			if op.Kind = command.KeyDelete; len(w.Value) > 0 || w.TtlMs > 0 || w.Session != nil {
+			if op.Kind = command.KeyDelete; len(w.Value) > 0 || w.TtlMs > 0 || w.KeepTtl || w.Session != nil {
 				return nil, nil, invalid("the delete of %s has a value, a session or a TTL", display.Quote(w.Key))
 			}
 		}

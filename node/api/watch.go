@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -18,10 +19,16 @@ import (
 // watch differs from kv.Watch in what it holds while its caller does not read. That keeps the whole
 // prefix, or a few MiB of changes, for each watch. This keeps only what the caller's budgets allow.
 func (h *Handler) watch(ctx context.Context, c *caller, req *pb.WatchRequest, send func(*pb.Change) error) error {
-	return h.wait(ctx, c, readingPrefix(req.Prefix), 0, func(ctx context.Context) (err error) {
-		b := &backlog{keys: h.keys, prefix: req.Prefix, rev: kv.Rev(req.GetAfterRevision()), share: h.quotas.budgets.changes.shareOf(c)}
+	prefix, exact, watch := req.Prefix, req.Key != nil, h.keys.Watch
+	if exact {
+		if prefix, watch = *req.Key, h.keys.WatchKey; prefix == "" || req.Prefix != "" {
+			return invalid("give either a prefix or a key that is not empty")
+		}
+	}
+	return h.wait(ctx, c, readingPrefix(prefix), 0, func(ctx context.Context) (err error) {
+		b := &backlog{watch: watch, prefix: prefix, rev: kv.Rev(req.GetAfterRevision()), share: h.quotas.budgets.changes.shareOf(c)}
 		if b.skipSynced = req.AfterRevision == nil; b.skipSynced {
-			if b.rev, err = h.sendSnapshot(ctx, c, req.Prefix, send); err != nil {
+			if b.rev, err = h.sendSnapshot(ctx, c, prefix, exact, send); err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
 		}
@@ -35,18 +42,22 @@ type snapshot struct {
 	rev  kv.Rev
 }
 
-// sendSnapshot sends the current keys and the first SYNCED, and returns their revision.
-func (h *Handler) sendSnapshot(ctx context.Context, c *caller, prefix string, send func(*pb.Change) error) (kv.Rev, error) {
+// sendSnapshot sends the current keys and the first SYNCED, and returns their revision. With exact,
+// the prefix is the only key.
+func (h *Handler) sendSnapshot(ctx context.Context, c *caller, prefix string, exact bool, send func(*pb.Change) error) (kv.Rev, error) {
 	if len(prefix) > kv.MaxKey {
 		return 0, invalid("the prefix has %d bytes, and at most %d are allowed", len(prefix), kv.MaxKey)
 	}
 	s := h.quotas.budgets.snapshots.shareOf(c)
 	defer s.release()
-	all, err := readWithin(ctx, s, func() (*snapshot, int, error) { return h.readSnapshot(ctx, prefix, s) })
+	all, err := readWithin(ctx, s, func() (*snapshot, int, error) { return h.readSnapshot(ctx, prefix, exact, s) })
 	if err != nil {
 		return 0, fmt.Errorf("watch %s: %w", display.Quote(prefix), err)
 	}
 	for e := range all.keys.Drain() {
+		if exact && e.Key != prefix {
+			continue
+		}
 		entry := entryOf(kv.Entry{Key: e.Key, Value: e.Value, Rev: kv.Rev(e.Rev), Created: kv.Rev(e.Created)})
 		if err = context.Cause(ctx); err == nil {
 			err = send(&pb.Change{Kind: pb.Change_INIT, Entry: entry})
@@ -61,7 +72,7 @@ func (h *Handler) sendSnapshot(ctx context.Context, c *caller, prefix string, se
 
 // readSnapshot grows s page by page. If s cannot grow, it returns no snapshot, and twice the size
 // that it has reached, so that a prefix of any size needs few attempts.
-func (h *Handler) readSnapshot(ctx context.Context, prefix string, s *share) (_ *snapshot, size int, _ error) {
+func (h *Handler) readSnapshot(ctx context.Context, prefix string, exact bool, s *share) (_ *snapshot, size int, _ error) {
 	if s.contended() { // most of what is read now will be dropped, which must not happen a thousand times at once
 		turn := h.quotas.budgets.starts.shareOf(s.caller)
 		if err := turn.await(ctx, 1); err != nil {
@@ -70,6 +81,9 @@ func (h *Handler) readSnapshot(ctx context.Context, prefix string, s *share) (_ 
 		defer turn.release()
 	}
 	first := command.Query{Kind: command.QueryScan, Name: prefix, Limit: 1000}
+	if exact {
+		first.Limit = 1 // a key sorts before all others that begin with it
+	}
 	for q, all := first, new(snapshot); ; {
 		res, err := h.keeper.Query(ctx, &q)
 		if err == nil && res.Code == command.Compacted { // the changes since the last page are forgotten
@@ -80,7 +94,7 @@ func (h *Handler) readSnapshot(ctx context.Context, prefix string, s *share) (_ 
 			return nil, 0, cmp.Or(err, session.Refused("refused", res))
 		}
 		after, more, err := all.keys.Add(res.Body)
-		if size += len(res.Body); err != nil || !more {
+		if size += len(res.Body); err != nil || !more || exact {
 			all.rev = kv.Rev(res.Rev)
 			return all, size, err
 		}
@@ -97,7 +111,7 @@ const maxBacklog = 512 << 10
 // backlog is the changes of a watch that have yet to be written. When it is full, the watch of the
 // cluster ends, and later continues out of history.
 type backlog struct {
-	keys       *kv.KV
+	watch      func(context.Context, string, ...kv.ReadOption) iter.Seq2[kv.Change, error]
 	prefix     string
 	rev        kv.Rev // of the last change that was added
 	skipSynced bool   // the first one repeats that of the snapshot
@@ -166,7 +180,7 @@ func (b *backlog) fill(ctx context.Context) error {
 
 // follow adds changes until one does not fit, and returns its size.
 func (b *backlog) follow(ctx context.Context) (need int, _ error) {
-	for c, err := range b.keys.Watch(ctx, b.prefix, kv.From(b.rev)) {
+	for c, err := range b.watch(ctx, b.prefix, kv.From(b.rev)) {
 		if err != nil {
 			return 0, err
 		}

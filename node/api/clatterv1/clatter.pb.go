@@ -85,7 +85,7 @@ func (x Change_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Kind.Descriptor instead.
 func (Change_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{19, 0}
+	return file_clatter_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type Empty struct {
@@ -941,8 +941,11 @@ type PutRequest struct {
 	// Deletes the key when this session ends.
 	Session *string `protobuf:"bytes,5,opt,name=session,proto3,oneof" json:"session,omitempty"`
 	// Deletes the key after this time.
-	TtlMs         uint64 `protobuf:"varint,6,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	TtlMs     uint64 `protobuf:"varint,6,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// A key that exists keeps its TTL and its session, so ttl_ms and session apply only to a new key.
+	// It needs cluster version 4.
+	KeepTtl       bool `protobuf:"varint,8,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1026,6 +1029,224 @@ func (x *PutRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *PutRequest) GetKeepTtl() bool {
+	if x != nil {
+		return x.KeepTtl
+	}
+	return false
+}
+
+type TTL struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 if the key has no TTL. It can be up to a second too long.
+	TtlMs         uint64 `protobuf:"varint,1,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TTL) Reset() {
+	*x = TTL{}
+	mi := &file_clatter_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TTL) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TTL) ProtoMessage() {}
+
+func (x *TTL) ProtoReflect() protoreflect.Message {
+	mi := &file_clatter_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TTL.ProtoReflect.Descriptor instead.
+func (*TTL) Descriptor() ([]byte, []int) {
+	return file_clatter_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TTL) GetTtlMs() uint64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+// The fields mean the same as in PutRequest, and ttl_ms is required.
+type TouchRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	TtlMs         uint64                 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	IfRevision    *uint64                `protobuf:"varint,3,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	Guard         *string                `protobuf:"bytes,4,opt,name=guard,proto3,oneof" json:"guard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TouchRequest) Reset() {
+	*x = TouchRequest{}
+	mi := &file_clatter_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TouchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TouchRequest) ProtoMessage() {}
+
+func (x *TouchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_clatter_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TouchRequest.ProtoReflect.Descriptor instead.
+func (*TouchRequest) Descriptor() ([]byte, []int) {
+	return file_clatter_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *TouchRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *TouchRequest) GetTtlMs() uint64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *TouchRequest) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
+	}
+	return 0
+}
+
+func (x *TouchRequest) GetGuard() string {
+	if x != nil && x.Guard != nil {
+		return *x.Guard
+	}
+	return ""
+}
+
+type DeletePrefixRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It must not be empty. The library's own keys are skipped unless it begins with "clatter.".
+	Prefix        string  `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Guard         *string `protobuf:"bytes,2,opt,name=guard,proto3,oneof" json:"guard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletePrefixRequest) Reset() {
+	*x = DeletePrefixRequest{}
+	mi := &file_clatter_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletePrefixRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletePrefixRequest) ProtoMessage() {}
+
+func (x *DeletePrefixRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_clatter_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletePrefixRequest.ProtoReflect.Descriptor instead.
+func (*DeletePrefixRequest) Descriptor() ([]byte, []int) {
+	return file_clatter_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *DeletePrefixRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *DeletePrefixRequest) GetGuard() string {
+	if x != nil && x.Guard != nil {
+		return *x.Guard
+	}
+	return ""
+}
+
+type DeletePrefixResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deleted       uint32                 `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletePrefixResponse) Reset() {
+	*x = DeletePrefixResponse{}
+	mi := &file_clatter_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletePrefixResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletePrefixResponse) ProtoMessage() {}
+
+func (x *DeletePrefixResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_clatter_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletePrefixResponse.ProtoReflect.Descriptor instead.
+func (*DeletePrefixResponse) Descriptor() ([]byte, []int) {
+	return file_clatter_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *DeletePrefixResponse) GetDeleted() uint32 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
 type DeleteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1038,7 +1259,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_clatter_proto_msgTypes[15]
+	mi := &file_clatter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1050,7 +1271,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[15]
+	mi := &file_clatter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1063,7 +1284,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{15}
+	return file_clatter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteRequest) GetKey() string {
@@ -1107,7 +1328,7 @@ type TxnRequest struct {
 
 func (x *TxnRequest) Reset() {
 	*x = TxnRequest{}
-	mi := &file_clatter_proto_msgTypes[16]
+	mi := &file_clatter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1340,7 @@ func (x *TxnRequest) String() string {
 func (*TxnRequest) ProtoMessage() {}
 
 func (x *TxnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[16]
+	mi := &file_clatter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1353,7 @@ func (x *TxnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest.ProtoReflect.Descriptor instead.
 func (*TxnRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{16}
+	return file_clatter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TxnRequest) GetChecks() []*TxnRequest_Check {
@@ -1173,7 +1394,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_clatter_proto_msgTypes[17]
+	mi := &file_clatter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1406,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[17]
+	mi := &file_clatter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1419,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{17}
+	return file_clatter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WriteResponse) GetRevision() uint64 {
@@ -1213,13 +1434,15 @@ type WatchRequest struct {
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Skips the current keys, and continues after this revision.
 	AfterRevision *uint64 `protobuf:"varint,2,opt,name=after_revision,json=afterRevision,proto3,oneof" json:"after_revision,omitempty"`
+	// Watches only this key, instead of a prefix. The caller must be allowed to read it as a prefix.
+	Key           *string `protobuf:"bytes,3,opt,name=key,proto3,oneof" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_clatter_proto_msgTypes[18]
+	mi := &file_clatter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1454,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[18]
+	mi := &file_clatter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1467,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{18}
+	return file_clatter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchRequest) GetPrefix() string {
@@ -1259,6 +1482,13 @@ func (x *WatchRequest) GetAfterRevision() uint64 {
 		return *x.AfterRevision
 	}
 	return 0
+}
+
+func (x *WatchRequest) GetKey() string {
+	if x != nil && x.Key != nil {
+		return *x.Key
+	}
+	return ""
 }
 
 type Change struct {
@@ -1277,7 +1507,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_clatter_proto_msgTypes[19]
+	mi := &file_clatter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1519,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[19]
+	mi := &file_clatter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1532,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{19}
+	return file_clatter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Change) GetKind() Change_Kind {
@@ -1351,7 +1581,7 @@ type AddCounterRequest struct {
 
 func (x *AddCounterRequest) Reset() {
 	*x = AddCounterRequest{}
-	mi := &file_clatter_proto_msgTypes[20]
+	mi := &file_clatter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1593,7 @@ func (x *AddCounterRequest) String() string {
 func (*AddCounterRequest) ProtoMessage() {}
 
 func (x *AddCounterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[20]
+	mi := &file_clatter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1606,7 @@ func (x *AddCounterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCounterRequest.ProtoReflect.Descriptor instead.
 func (*AddCounterRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{20}
+	return file_clatter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AddCounterRequest) GetName() string {
@@ -1409,7 +1639,7 @@ type Counter struct {
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_clatter_proto_msgTypes[21]
+	mi := &file_clatter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1651,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[21]
+	mi := &file_clatter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1664,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{21}
+	return file_clatter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Counter) GetValue() int64 {
@@ -1463,7 +1693,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_clatter_proto_msgTypes[22]
+	mi := &file_clatter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1705,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[22]
+	mi := &file_clatter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1718,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{22}
+	return file_clatter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AllowRequest) GetName() string {
@@ -1541,17 +1771,19 @@ func (x *AllowRequest) GetRequestId() string {
 }
 
 type AllowResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Allowed       bool                   `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	Remaining     uint32                 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
-	RetryAfterMs  uint32                 `protobuf:"varint,3,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Allowed      bool                   `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	Remaining    uint32                 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	RetryAfterMs uint32                 `protobuf:"varint,3,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	// The time until the bucket is full. It is 0 below cluster version 4.
+	ResetAfterMs  uint32 `protobuf:"varint,4,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_clatter_proto_msgTypes[23]
+	mi := &file_clatter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1795,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[23]
+	mi := &file_clatter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1808,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{23}
+	return file_clatter_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AllowResponse) GetAllowed() bool {
@@ -1596,6 +1828,13 @@ func (x *AllowResponse) GetRemaining() uint32 {
 func (x *AllowResponse) GetRetryAfterMs() uint32 {
 	if x != nil {
 		return x.RetryAfterMs
+	}
+	return 0
+}
+
+func (x *AllowResponse) GetResetAfterMs() uint32 {
+	if x != nil {
+		return x.ResetAfterMs
 	}
 	return 0
 }
@@ -1626,7 +1865,7 @@ type SubmitTaskRequest struct {
 
 func (x *SubmitTaskRequest) Reset() {
 	*x = SubmitTaskRequest{}
-	mi := &file_clatter_proto_msgTypes[24]
+	mi := &file_clatter_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1877,7 @@ func (x *SubmitTaskRequest) String() string {
 func (*SubmitTaskRequest) ProtoMessage() {}
 
 func (x *SubmitTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[24]
+	mi := &file_clatter_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1890,7 @@ func (x *SubmitTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitTaskRequest.ProtoReflect.Descriptor instead.
 func (*SubmitTaskRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{24}
+	return file_clatter_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SubmitTaskRequest) GetQueue() string {
@@ -1764,7 +2003,7 @@ type SubmitTaskResponse struct {
 
 func (x *SubmitTaskResponse) Reset() {
 	*x = SubmitTaskResponse{}
-	mi := &file_clatter_proto_msgTypes[25]
+	mi := &file_clatter_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +2015,7 @@ func (x *SubmitTaskResponse) String() string {
 func (*SubmitTaskResponse) ProtoMessage() {}
 
 func (x *SubmitTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[25]
+	mi := &file_clatter_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +2028,7 @@ func (x *SubmitTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitTaskResponse.ProtoReflect.Descriptor instead.
 func (*SubmitTaskResponse) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{25}
+	return file_clatter_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SubmitTaskResponse) GetId() string {
@@ -1818,7 +2057,7 @@ type WaitTaskRequest struct {
 
 func (x *WaitTaskRequest) Reset() {
 	*x = WaitTaskRequest{}
-	mi := &file_clatter_proto_msgTypes[26]
+	mi := &file_clatter_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +2069,7 @@ func (x *WaitTaskRequest) String() string {
 func (*WaitTaskRequest) ProtoMessage() {}
 
 func (x *WaitTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[26]
+	mi := &file_clatter_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +2082,7 @@ func (x *WaitTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitTaskRequest.ProtoReflect.Descriptor instead.
 func (*WaitTaskRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{26}
+	return file_clatter_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WaitTaskRequest) GetQueue() string {
@@ -1881,7 +2120,7 @@ type TaskResult struct {
 
 func (x *TaskResult) Reset() {
 	*x = TaskResult{}
-	mi := &file_clatter_proto_msgTypes[27]
+	mi := &file_clatter_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +2132,7 @@ func (x *TaskResult) String() string {
 func (*TaskResult) ProtoMessage() {}
 
 func (x *TaskResult) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[27]
+	mi := &file_clatter_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2145,7 @@ func (x *TaskResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResult.ProtoReflect.Descriptor instead.
 func (*TaskResult) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{27}
+	return file_clatter_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TaskResult) GetState() string {
@@ -1952,7 +2191,7 @@ type ReserveTaskRequest struct {
 
 func (x *ReserveTaskRequest) Reset() {
 	*x = ReserveTaskRequest{}
-	mi := &file_clatter_proto_msgTypes[28]
+	mi := &file_clatter_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2203,7 @@ func (x *ReserveTaskRequest) String() string {
 func (*ReserveTaskRequest) ProtoMessage() {}
 
 func (x *ReserveTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[28]
+	mi := &file_clatter_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2216,7 @@ func (x *ReserveTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveTaskRequest.ProtoReflect.Descriptor instead.
 func (*ReserveTaskRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{28}
+	return file_clatter_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReserveTaskRequest) GetSession() string {
@@ -2025,7 +2264,7 @@ type ReserveTaskResponse struct {
 
 func (x *ReserveTaskResponse) Reset() {
 	*x = ReserveTaskResponse{}
-	mi := &file_clatter_proto_msgTypes[29]
+	mi := &file_clatter_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2276,7 @@ func (x *ReserveTaskResponse) String() string {
 func (*ReserveTaskResponse) ProtoMessage() {}
 
 func (x *ReserveTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[29]
+	mi := &file_clatter_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2289,7 @@ func (x *ReserveTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveTaskResponse.ProtoReflect.Descriptor instead.
 func (*ReserveTaskResponse) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{29}
+	return file_clatter_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReserveTaskResponse) GetTask() *Task {
@@ -2078,7 +2317,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_clatter_proto_msgTypes[30]
+	mi := &file_clatter_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2329,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[30]
+	mi := &file_clatter_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2342,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{30}
+	return file_clatter_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Task) GetReservation() string {
@@ -2166,7 +2405,7 @@ type ExtendTaskRequest struct {
 
 func (x *ExtendTaskRequest) Reset() {
 	*x = ExtendTaskRequest{}
-	mi := &file_clatter_proto_msgTypes[31]
+	mi := &file_clatter_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2417,7 @@ func (x *ExtendTaskRequest) String() string {
 func (*ExtendTaskRequest) ProtoMessage() {}
 
 func (x *ExtendTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[31]
+	mi := &file_clatter_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2430,7 @@ func (x *ExtendTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendTaskRequest.ProtoReflect.Descriptor instead.
 func (*ExtendTaskRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{31}
+	return file_clatter_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExtendTaskRequest) GetReservation() string {
@@ -2217,7 +2456,7 @@ type ExtendTaskResponse struct {
 
 func (x *ExtendTaskResponse) Reset() {
 	*x = ExtendTaskResponse{}
-	mi := &file_clatter_proto_msgTypes[32]
+	mi := &file_clatter_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2468,7 @@ func (x *ExtendTaskResponse) String() string {
 func (*ExtendTaskResponse) ProtoMessage() {}
 
 func (x *ExtendTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[32]
+	mi := &file_clatter_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2242,7 +2481,7 @@ func (x *ExtendTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendTaskResponse.ProtoReflect.Descriptor instead.
 func (*ExtendTaskResponse) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{32}
+	return file_clatter_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ExtendTaskResponse) GetValidForMs() uint32 {
@@ -2271,7 +2510,7 @@ type FinishTaskRequest struct {
 
 func (x *FinishTaskRequest) Reset() {
 	*x = FinishTaskRequest{}
-	mi := &file_clatter_proto_msgTypes[33]
+	mi := &file_clatter_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2522,7 @@ func (x *FinishTaskRequest) String() string {
 func (*FinishTaskRequest) ProtoMessage() {}
 
 func (x *FinishTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[33]
+	mi := &file_clatter_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2535,7 @@ func (x *FinishTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishTaskRequest.ProtoReflect.Descriptor instead.
 func (*FinishTaskRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{33}
+	return file_clatter_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FinishTaskRequest) GetReservation() string {
@@ -2412,7 +2651,7 @@ type RegisterServiceRequest struct {
 
 func (x *RegisterServiceRequest) Reset() {
 	*x = RegisterServiceRequest{}
-	mi := &file_clatter_proto_msgTypes[34]
+	mi := &file_clatter_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2663,7 @@ func (x *RegisterServiceRequest) String() string {
 func (*RegisterServiceRequest) ProtoMessage() {}
 
 func (x *RegisterServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[34]
+	mi := &file_clatter_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2676,7 @@ func (x *RegisterServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterServiceRequest.ProtoReflect.Descriptor instead.
 func (*RegisterServiceRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{34}
+	return file_clatter_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RegisterServiceRequest) GetSession() string {
@@ -2505,7 +2744,7 @@ type Registration struct {
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_clatter_proto_msgTypes[35]
+	mi := &file_clatter_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2756,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[35]
+	mi := &file_clatter_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2769,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{35}
+	return file_clatter_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Registration) GetRegistration() string {
@@ -2552,7 +2791,7 @@ type DrainServiceRequest struct {
 
 func (x *DrainServiceRequest) Reset() {
 	*x = DrainServiceRequest{}
-	mi := &file_clatter_proto_msgTypes[36]
+	mi := &file_clatter_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2564,7 +2803,7 @@ func (x *DrainServiceRequest) String() string {
 func (*DrainServiceRequest) ProtoMessage() {}
 
 func (x *DrainServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[36]
+	mi := &file_clatter_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2577,7 +2816,7 @@ func (x *DrainServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainServiceRequest.ProtoReflect.Descriptor instead.
 func (*DrainServiceRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{36}
+	return file_clatter_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DrainServiceRequest) GetRegistration() string {
@@ -2614,7 +2853,7 @@ type LookupServiceRequest struct {
 
 func (x *LookupServiceRequest) Reset() {
 	*x = LookupServiceRequest{}
-	mi := &file_clatter_proto_msgTypes[37]
+	mi := &file_clatter_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2626,7 +2865,7 @@ func (x *LookupServiceRequest) String() string {
 func (*LookupServiceRequest) ProtoMessage() {}
 
 func (x *LookupServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[37]
+	mi := &file_clatter_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2639,7 +2878,7 @@ func (x *LookupServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupServiceRequest.ProtoReflect.Descriptor instead.
 func (*LookupServiceRequest) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{37}
+	return file_clatter_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LookupServiceRequest) GetName() string {
@@ -2672,7 +2911,7 @@ type Instances struct {
 
 func (x *Instances) Reset() {
 	*x = Instances{}
-	mi := &file_clatter_proto_msgTypes[38]
+	mi := &file_clatter_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2923,7 @@ func (x *Instances) String() string {
 func (*Instances) ProtoMessage() {}
 
 func (x *Instances) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[38]
+	mi := &file_clatter_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2936,7 @@ func (x *Instances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Instances.ProtoReflect.Descriptor instead.
 func (*Instances) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{38}
+	return file_clatter_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Instances) GetInstances() []*Instance {
@@ -2724,7 +2963,7 @@ type Instance struct {
 
 func (x *Instance) Reset() {
 	*x = Instance{}
-	mi := &file_clatter_proto_msgTypes[39]
+	mi := &file_clatter_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2975,7 @@ func (x *Instance) String() string {
 func (*Instance) ProtoMessage() {}
 
 func (x *Instance) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[39]
+	mi := &file_clatter_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2988,7 @@ func (x *Instance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Instance.ProtoReflect.Descriptor instead.
 func (*Instance) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{39}
+	return file_clatter_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Instance) GetAddr() string {
@@ -2818,7 +3057,7 @@ type TxnRequest_Check struct {
 
 func (x *TxnRequest_Check) Reset() {
 	*x = TxnRequest_Check{}
-	mi := &file_clatter_proto_msgTypes[40]
+	mi := &file_clatter_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +3069,7 @@ func (x *TxnRequest_Check) String() string {
 func (*TxnRequest_Check) ProtoMessage() {}
 
 func (x *TxnRequest_Check) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[40]
+	mi := &file_clatter_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +3082,7 @@ func (x *TxnRequest_Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Check.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Check) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{16, 0}
+	return file_clatter_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *TxnRequest_Check) GetKey() string {
@@ -2867,13 +3106,14 @@ type TxnRequest_Write struct {
 	Delete        bool                   `protobuf:"varint,3,opt,name=delete,proto3" json:"delete,omitempty"`
 	Session       *string                `protobuf:"bytes,4,opt,name=session,proto3,oneof" json:"session,omitempty"`
 	TtlMs         uint64                 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	KeepTtl       bool                   `protobuf:"varint,6,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnRequest_Write) Reset() {
 	*x = TxnRequest_Write{}
-	mi := &file_clatter_proto_msgTypes[41]
+	mi := &file_clatter_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +3125,7 @@ func (x *TxnRequest_Write) String() string {
 func (*TxnRequest_Write) ProtoMessage() {}
 
 func (x *TxnRequest_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[41]
+	mi := &file_clatter_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +3138,7 @@ func (x *TxnRequest_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Write.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Write) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{16, 1}
+	return file_clatter_proto_rawDescGZIP(), []int{20, 1}
 }
 
 func (x *TxnRequest_Write) GetKey() string {
@@ -2936,6 +3176,13 @@ func (x *TxnRequest_Write) GetTtlMs() uint64 {
 	return 0
 }
 
+func (x *TxnRequest_Write) GetKeepTtl() bool {
+	if x != nil {
+		return x.KeepTtl
+	}
+	return false
+}
+
 // The node runs a check. Its host is an IP address that the node allows, or localhost.
 type RegisterServiceRequest_Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2954,7 +3201,7 @@ type RegisterServiceRequest_Check struct {
 
 func (x *RegisterServiceRequest_Check) Reset() {
 	*x = RegisterServiceRequest_Check{}
-	mi := &file_clatter_proto_msgTypes[42]
+	mi := &file_clatter_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2966,7 +3213,7 @@ func (x *RegisterServiceRequest_Check) String() string {
 func (*RegisterServiceRequest_Check) ProtoMessage() {}
 
 func (x *RegisterServiceRequest_Check) ProtoReflect() protoreflect.Message {
-	mi := &file_clatter_proto_msgTypes[42]
+	mi := &file_clatter_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2979,7 +3226,7 @@ func (x *RegisterServiceRequest_Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterServiceRequest_Check.ProtoReflect.Descriptor instead.
 func (*RegisterServiceRequest_Check) Descriptor() ([]byte, []int) {
-	return file_clatter_proto_rawDescGZIP(), []int{34, 0}
+	return file_clatter_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *RegisterServiceRequest_Check) GetTarget() isRegisterServiceRequest_Check_Target {
@@ -3109,7 +3356,7 @@ const file_clatter_proto_rawDesc = "" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"S\n" +
 	"\fScanResponse\x12+\n" +
 	"\aentries\x18\x01 \x03(\v2\x11.clatter.v1.EntryR\aentries\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xf4\x01\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\x8f\x02\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -3120,11 +3367,28 @@ const file_clatter_proto_rawDesc = "" +
 	"\asession\x18\x05 \x01(\tH\x02R\asession\x88\x01\x01\x12\x15\n" +
 	"\x06ttl_ms\x18\x06 \x01(\x04R\x05ttlMs\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestIdB\x0e\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
+	"\bkeep_ttl\x18\b \x01(\bR\akeepTtlB\x0e\n" +
 	"\f_if_revisionB\b\n" +
 	"\x06_guardB\n" +
 	"\n" +
-	"\b_session\"\x9f\x01\n" +
+	"\b_session\"\x1c\n" +
+	"\x03TTL\x12\x15\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\x96\x01\n" +
+	"\fTouchRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x15\n" +
+	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x12(\n" +
+	"\vif_revision\x18\x03 \x01(\x04B\x020\x01H\x00R\n" +
+	"ifRevision\x88\x01\x01\x12\x19\n" +
+	"\x05guard\x18\x04 \x01(\tH\x01R\x05guard\x88\x01\x01B\x0e\n" +
+	"\f_if_revisionB\b\n" +
+	"\x06_guard\"R\n" +
+	"\x13DeletePrefixRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x19\n" +
+	"\x05guard\x18\x02 \x01(\tH\x00R\x05guard\x88\x01\x01B\b\n" +
+	"\x06_guard\"0\n" +
+	"\x14DeletePrefixResponse\x12\x18\n" +
+	"\adeleted\x18\x01 \x01(\rR\adeleted\"\x9f\x01\n" +
 	"\rDeleteRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12(\n" +
 	"\vif_revision\x18\x02 \x01(\x04B\x020\x01H\x00R\n" +
@@ -3133,7 +3397,7 @@ const file_clatter_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tR\trequestIdB\x0e\n" +
 	"\f_if_revisionB\b\n" +
-	"\x06_guard\"\xf6\x02\n" +
+	"\x06_guard\"\x91\x03\n" +
 	"\n" +
 	"TxnRequest\x124\n" +
 	"\x06checks\x18\x01 \x03(\v2\x1c.clatter.v1.TxnRequest.CheckR\x06checks\x12\x16\n" +
@@ -3143,21 +3407,24 @@ const file_clatter_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x1a9\n" +
 	"\x05Check\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1e\n" +
-	"\brevision\x18\x02 \x01(\x04B\x020\x01R\brevision\x1a\x89\x01\n" +
+	"\brevision\x18\x02 \x01(\x04B\x020\x01R\brevision\x1a\xa4\x01\n" +
 	"\x05Write\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
 	"\x06delete\x18\x03 \x01(\bR\x06delete\x12\x1d\n" +
 	"\asession\x18\x04 \x01(\tH\x00R\asession\x88\x01\x01\x12\x15\n" +
-	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMsB\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMs\x12\x19\n" +
+	"\bkeep_ttl\x18\x06 \x01(\bR\akeepTtlB\n" +
 	"\n" +
 	"\b_session\"/\n" +
 	"\rWriteResponse\x12\x1e\n" +
-	"\brevision\x18\x01 \x01(\x04B\x020\x01R\brevision\"i\n" +
+	"\brevision\x18\x01 \x01(\x04B\x020\x01R\brevision\"\x88\x01\n" +
 	"\fWatchRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12.\n" +
-	"\x0eafter_revision\x18\x02 \x01(\x04B\x020\x01H\x00R\rafterRevision\x88\x01\x01B\x11\n" +
-	"\x0f_after_revision\"\xf5\x01\n" +
+	"\x0eafter_revision\x18\x02 \x01(\x04B\x020\x01H\x00R\rafterRevision\x88\x01\x01\x12\x15\n" +
+	"\x03key\x18\x03 \x01(\tH\x01R\x03key\x88\x01\x01B\x11\n" +
+	"\x0f_after_revisionB\x06\n" +
+	"\x04_key\"\xf5\x01\n" +
 	"\x06Change\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.clatter.v1.Change.KindR\x04kind\x12'\n" +
 	"\x05entry\x18\x02 \x01(\v2\x11.clatter.v1.EntryR\x05entry\x12\x1e\n" +
@@ -3187,11 +3454,12 @@ const file_clatter_proto_rawDesc = "" +
 	"\x05burst\x18\x05 \x01(\x05R\x05burst\x12\x16\n" +
 	"\x06tokens\x18\x06 \x01(\x05R\x06tokens\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestId\"m\n" +
+	"request_id\x18\a \x01(\tR\trequestId\"\x93\x01\n" +
 	"\rAllowResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\rR\tremaining\x12$\n" +
-	"\x0eretry_after_ms\x18\x03 \x01(\rR\fretryAfterMs\"\x93\x03\n" +
+	"\x0eretry_after_ms\x18\x03 \x01(\rR\fretryAfterMs\x12$\n" +
+	"\x0ereset_after_ms\x18\x04 \x01(\rR\fresetAfterMs\"\x93\x03\n" +
 	"\x11SubmitTaskRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x122\n" +
 	"\apayload\x18\x02 \x01(\v2\x16.google.protobuf.ValueH\x00R\apayload\x12#\n" +
@@ -3305,7 +3573,7 @@ const file_clatter_proto_rawDesc = "" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\x8c\x0e\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xd0\x0f\n" +
 	"\aClatter\x12B\n" +
 	"\vOpenSession\x12\x1e.clatter.v1.OpenSessionRequest\x1a\x13.clatter.v1.Session\x12?\n" +
 	"\fRenewSession\x12\x1a.clatter.v1.SessionRequest\x1a\x13.clatter.v1.Session\x12=\n" +
@@ -3319,7 +3587,10 @@ const file_clatter_proto_rawDesc = "" +
 	"\x03Get\x12\x16.clatter.v1.GetRequest\x1a\x11.clatter.v1.Entry\x129\n" +
 	"\x04Scan\x12\x17.clatter.v1.ScanRequest\x1a\x18.clatter.v1.ScanResponse\x128\n" +
 	"\x03Put\x12\x16.clatter.v1.PutRequest\x1a\x19.clatter.v1.WriteResponse\x12>\n" +
-	"\x06Delete\x12\x19.clatter.v1.DeleteRequest\x1a\x19.clatter.v1.WriteResponse\x128\n" +
+	"\x06Delete\x12\x19.clatter.v1.DeleteRequest\x1a\x19.clatter.v1.WriteResponse\x12Q\n" +
+	"\fDeletePrefix\x12\x1f.clatter.v1.DeletePrefixRequest\x1a .clatter.v1.DeletePrefixResponse\x121\n" +
+	"\x06GetTTL\x12\x16.clatter.v1.GetRequest\x1a\x0f.clatter.v1.TTL\x12<\n" +
+	"\x05Touch\x12\x18.clatter.v1.TouchRequest\x1a\x19.clatter.v1.WriteResponse\x128\n" +
 	"\x03Txn\x12\x16.clatter.v1.TxnRequest\x1a\x19.clatter.v1.WriteResponse\x127\n" +
 	"\x05Watch\x12\x18.clatter.v1.WatchRequest\x1a\x12.clatter.v1.Change0\x01\x12:\n" +
 	"\n" +
@@ -3354,7 +3625,7 @@ func file_clatter_proto_rawDescGZIP() []byte {
 }
 
 var file_clatter_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_clatter_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_clatter_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_clatter_proto_goTypes = []any{
 	(Change_Kind)(0),                     // 0: clatter.v1.Change.Kind
 	(*Empty)(nil),                        // 1: clatter.v1.Empty
@@ -3372,52 +3643,56 @@ var file_clatter_proto_goTypes = []any{
 	(*ScanRequest)(nil),                  // 13: clatter.v1.ScanRequest
 	(*ScanResponse)(nil),                 // 14: clatter.v1.ScanResponse
 	(*PutRequest)(nil),                   // 15: clatter.v1.PutRequest
-	(*DeleteRequest)(nil),                // 16: clatter.v1.DeleteRequest
-	(*TxnRequest)(nil),                   // 17: clatter.v1.TxnRequest
-	(*WriteResponse)(nil),                // 18: clatter.v1.WriteResponse
-	(*WatchRequest)(nil),                 // 19: clatter.v1.WatchRequest
-	(*Change)(nil),                       // 20: clatter.v1.Change
-	(*AddCounterRequest)(nil),            // 21: clatter.v1.AddCounterRequest
-	(*Counter)(nil),                      // 22: clatter.v1.Counter
-	(*AllowRequest)(nil),                 // 23: clatter.v1.AllowRequest
-	(*AllowResponse)(nil),                // 24: clatter.v1.AllowResponse
-	(*SubmitTaskRequest)(nil),            // 25: clatter.v1.SubmitTaskRequest
-	(*SubmitTaskResponse)(nil),           // 26: clatter.v1.SubmitTaskResponse
-	(*WaitTaskRequest)(nil),              // 27: clatter.v1.WaitTaskRequest
-	(*TaskResult)(nil),                   // 28: clatter.v1.TaskResult
-	(*ReserveTaskRequest)(nil),           // 29: clatter.v1.ReserveTaskRequest
-	(*ReserveTaskResponse)(nil),          // 30: clatter.v1.ReserveTaskResponse
-	(*Task)(nil),                         // 31: clatter.v1.Task
-	(*ExtendTaskRequest)(nil),            // 32: clatter.v1.ExtendTaskRequest
-	(*ExtendTaskResponse)(nil),           // 33: clatter.v1.ExtendTaskResponse
-	(*FinishTaskRequest)(nil),            // 34: clatter.v1.FinishTaskRequest
-	(*RegisterServiceRequest)(nil),       // 35: clatter.v1.RegisterServiceRequest
-	(*Registration)(nil),                 // 36: clatter.v1.Registration
-	(*DrainServiceRequest)(nil),          // 37: clatter.v1.DrainServiceRequest
-	(*LookupServiceRequest)(nil),         // 38: clatter.v1.LookupServiceRequest
-	(*Instances)(nil),                    // 39: clatter.v1.Instances
-	(*Instance)(nil),                     // 40: clatter.v1.Instance
-	(*TxnRequest_Check)(nil),             // 41: clatter.v1.TxnRequest.Check
-	(*TxnRequest_Write)(nil),             // 42: clatter.v1.TxnRequest.Write
-	(*RegisterServiceRequest_Check)(nil), // 43: clatter.v1.RegisterServiceRequest.Check
-	nil,                                  // 44: clatter.v1.RegisterServiceRequest.MetaEntry
-	nil,                                  // 45: clatter.v1.Instance.MetaEntry
-	(*structpb.Value)(nil),               // 46: google.protobuf.Value
+	(*TTL)(nil),                          // 16: clatter.v1.TTL
+	(*TouchRequest)(nil),                 // 17: clatter.v1.TouchRequest
+	(*DeletePrefixRequest)(nil),          // 18: clatter.v1.DeletePrefixRequest
+	(*DeletePrefixResponse)(nil),         // 19: clatter.v1.DeletePrefixResponse
+	(*DeleteRequest)(nil),                // 20: clatter.v1.DeleteRequest
+	(*TxnRequest)(nil),                   // 21: clatter.v1.TxnRequest
+	(*WriteResponse)(nil),                // 22: clatter.v1.WriteResponse
+	(*WatchRequest)(nil),                 // 23: clatter.v1.WatchRequest
+	(*Change)(nil),                       // 24: clatter.v1.Change
+	(*AddCounterRequest)(nil),            // 25: clatter.v1.AddCounterRequest
+	(*Counter)(nil),                      // 26: clatter.v1.Counter
+	(*AllowRequest)(nil),                 // 27: clatter.v1.AllowRequest
+	(*AllowResponse)(nil),                // 28: clatter.v1.AllowResponse
+	(*SubmitTaskRequest)(nil),            // 29: clatter.v1.SubmitTaskRequest
+	(*SubmitTaskResponse)(nil),           // 30: clatter.v1.SubmitTaskResponse
+	(*WaitTaskRequest)(nil),              // 31: clatter.v1.WaitTaskRequest
+	(*TaskResult)(nil),                   // 32: clatter.v1.TaskResult
+	(*ReserveTaskRequest)(nil),           // 33: clatter.v1.ReserveTaskRequest
+	(*ReserveTaskResponse)(nil),          // 34: clatter.v1.ReserveTaskResponse
+	(*Task)(nil),                         // 35: clatter.v1.Task
+	(*ExtendTaskRequest)(nil),            // 36: clatter.v1.ExtendTaskRequest
+	(*ExtendTaskResponse)(nil),           // 37: clatter.v1.ExtendTaskResponse
+	(*FinishTaskRequest)(nil),            // 38: clatter.v1.FinishTaskRequest
+	(*RegisterServiceRequest)(nil),       // 39: clatter.v1.RegisterServiceRequest
+	(*Registration)(nil),                 // 40: clatter.v1.Registration
+	(*DrainServiceRequest)(nil),          // 41: clatter.v1.DrainServiceRequest
+	(*LookupServiceRequest)(nil),         // 42: clatter.v1.LookupServiceRequest
+	(*Instances)(nil),                    // 43: clatter.v1.Instances
+	(*Instance)(nil),                     // 44: clatter.v1.Instance
+	(*TxnRequest_Check)(nil),             // 45: clatter.v1.TxnRequest.Check
+	(*TxnRequest_Write)(nil),             // 46: clatter.v1.TxnRequest.Write
+	(*RegisterServiceRequest_Check)(nil), // 47: clatter.v1.RegisterServiceRequest.Check
+	nil,                                  // 48: clatter.v1.RegisterServiceRequest.MetaEntry
+	nil,                                  // 49: clatter.v1.Instance.MetaEntry
+	(*structpb.Value)(nil),               // 50: google.protobuf.Value
 }
 var file_clatter_proto_depIdxs = []int32{
 	7,  // 0: clatter.v1.Session.holds:type_name -> clatter.v1.Hold
 	12, // 1: clatter.v1.ScanResponse.entries:type_name -> clatter.v1.Entry
-	41, // 2: clatter.v1.TxnRequest.checks:type_name -> clatter.v1.TxnRequest.Check
-	42, // 3: clatter.v1.TxnRequest.writes:type_name -> clatter.v1.TxnRequest.Write
+	45, // 2: clatter.v1.TxnRequest.checks:type_name -> clatter.v1.TxnRequest.Check
+	46, // 3: clatter.v1.TxnRequest.writes:type_name -> clatter.v1.TxnRequest.Write
 	0,  // 4: clatter.v1.Change.kind:type_name -> clatter.v1.Change.Kind
 	12, // 5: clatter.v1.Change.entry:type_name -> clatter.v1.Entry
-	46, // 6: clatter.v1.SubmitTaskRequest.payload:type_name -> google.protobuf.Value
-	31, // 7: clatter.v1.ReserveTaskResponse.task:type_name -> clatter.v1.Task
-	46, // 8: clatter.v1.FinishTaskRequest.result:type_name -> google.protobuf.Value
-	44, // 9: clatter.v1.RegisterServiceRequest.meta:type_name -> clatter.v1.RegisterServiceRequest.MetaEntry
-	43, // 10: clatter.v1.RegisterServiceRequest.checks:type_name -> clatter.v1.RegisterServiceRequest.Check
-	40, // 11: clatter.v1.Instances.instances:type_name -> clatter.v1.Instance
-	45, // 12: clatter.v1.Instance.meta:type_name -> clatter.v1.Instance.MetaEntry
+	50, // 6: clatter.v1.SubmitTaskRequest.payload:type_name -> google.protobuf.Value
+	35, // 7: clatter.v1.ReserveTaskResponse.task:type_name -> clatter.v1.Task
+	50, // 8: clatter.v1.FinishTaskRequest.result:type_name -> google.protobuf.Value
+	48, // 9: clatter.v1.RegisterServiceRequest.meta:type_name -> clatter.v1.RegisterServiceRequest.MetaEntry
+	47, // 10: clatter.v1.RegisterServiceRequest.checks:type_name -> clatter.v1.RegisterServiceRequest.Check
+	44, // 11: clatter.v1.Instances.instances:type_name -> clatter.v1.Instance
+	49, // 12: clatter.v1.Instance.meta:type_name -> clatter.v1.Instance.MetaEntry
 	3,  // 13: clatter.v1.Clatter.OpenSession:input_type -> clatter.v1.OpenSessionRequest
 	4,  // 14: clatter.v1.Clatter.RenewSession:input_type -> clatter.v1.SessionRequest
 	4,  // 15: clatter.v1.Clatter.CloseSession:input_type -> clatter.v1.SessionRequest
@@ -3430,52 +3705,58 @@ var file_clatter_proto_depIdxs = []int32{
 	11, // 22: clatter.v1.Clatter.Get:input_type -> clatter.v1.GetRequest
 	13, // 23: clatter.v1.Clatter.Scan:input_type -> clatter.v1.ScanRequest
 	15, // 24: clatter.v1.Clatter.Put:input_type -> clatter.v1.PutRequest
-	16, // 25: clatter.v1.Clatter.Delete:input_type -> clatter.v1.DeleteRequest
-	17, // 26: clatter.v1.Clatter.Txn:input_type -> clatter.v1.TxnRequest
-	19, // 27: clatter.v1.Clatter.Watch:input_type -> clatter.v1.WatchRequest
-	2,  // 28: clatter.v1.Clatter.GetCounter:input_type -> clatter.v1.NameRequest
-	21, // 29: clatter.v1.Clatter.AddCounter:input_type -> clatter.v1.AddCounterRequest
-	23, // 30: clatter.v1.Clatter.Allow:input_type -> clatter.v1.AllowRequest
-	25, // 31: clatter.v1.Clatter.SubmitTask:input_type -> clatter.v1.SubmitTaskRequest
-	27, // 32: clatter.v1.Clatter.WaitTask:input_type -> clatter.v1.WaitTaskRequest
-	29, // 33: clatter.v1.Clatter.ReserveTask:input_type -> clatter.v1.ReserveTaskRequest
-	32, // 34: clatter.v1.Clatter.ExtendTask:input_type -> clatter.v1.ExtendTaskRequest
-	34, // 35: clatter.v1.Clatter.FinishTask:input_type -> clatter.v1.FinishTaskRequest
-	35, // 36: clatter.v1.Clatter.RegisterService:input_type -> clatter.v1.RegisterServiceRequest
-	37, // 37: clatter.v1.Clatter.DrainService:input_type -> clatter.v1.DrainServiceRequest
-	36, // 38: clatter.v1.Clatter.DeregisterService:input_type -> clatter.v1.Registration
-	38, // 39: clatter.v1.Clatter.LookupService:input_type -> clatter.v1.LookupServiceRequest
-	38, // 40: clatter.v1.Clatter.WatchService:input_type -> clatter.v1.LookupServiceRequest
-	5,  // 41: clatter.v1.Clatter.OpenSession:output_type -> clatter.v1.Session
-	5,  // 42: clatter.v1.Clatter.RenewSession:output_type -> clatter.v1.Session
-	1,  // 43: clatter.v1.Clatter.CloseSession:output_type -> clatter.v1.Empty
-	7,  // 44: clatter.v1.Clatter.Lock:output_type -> clatter.v1.Hold
-	1,  // 45: clatter.v1.Clatter.Unlock:output_type -> clatter.v1.Empty
-	7,  // 46: clatter.v1.Clatter.Campaign:output_type -> clatter.v1.Hold
-	1,  // 47: clatter.v1.Clatter.Resign:output_type -> clatter.v1.Empty
-	10, // 48: clatter.v1.Clatter.GetLeader:output_type -> clatter.v1.Leader
-	10, // 49: clatter.v1.Clatter.WatchLeader:output_type -> clatter.v1.Leader
-	12, // 50: clatter.v1.Clatter.Get:output_type -> clatter.v1.Entry
-	14, // 51: clatter.v1.Clatter.Scan:output_type -> clatter.v1.ScanResponse
-	18, // 52: clatter.v1.Clatter.Put:output_type -> clatter.v1.WriteResponse
-	18, // 53: clatter.v1.Clatter.Delete:output_type -> clatter.v1.WriteResponse
-	18, // 54: clatter.v1.Clatter.Txn:output_type -> clatter.v1.WriteResponse
-	20, // 55: clatter.v1.Clatter.Watch:output_type -> clatter.v1.Change
-	22, // 56: clatter.v1.Clatter.GetCounter:output_type -> clatter.v1.Counter
-	22, // 57: clatter.v1.Clatter.AddCounter:output_type -> clatter.v1.Counter
-	24, // 58: clatter.v1.Clatter.Allow:output_type -> clatter.v1.AllowResponse
-	26, // 59: clatter.v1.Clatter.SubmitTask:output_type -> clatter.v1.SubmitTaskResponse
-	28, // 60: clatter.v1.Clatter.WaitTask:output_type -> clatter.v1.TaskResult
-	30, // 61: clatter.v1.Clatter.ReserveTask:output_type -> clatter.v1.ReserveTaskResponse
-	33, // 62: clatter.v1.Clatter.ExtendTask:output_type -> clatter.v1.ExtendTaskResponse
-	1,  // 63: clatter.v1.Clatter.FinishTask:output_type -> clatter.v1.Empty
-	36, // 64: clatter.v1.Clatter.RegisterService:output_type -> clatter.v1.Registration
-	1,  // 65: clatter.v1.Clatter.DrainService:output_type -> clatter.v1.Empty
-	1,  // 66: clatter.v1.Clatter.DeregisterService:output_type -> clatter.v1.Empty
-	39, // 67: clatter.v1.Clatter.LookupService:output_type -> clatter.v1.Instances
-	39, // 68: clatter.v1.Clatter.WatchService:output_type -> clatter.v1.Instances
-	41, // [41:69] is the sub-list for method output_type
-	13, // [13:41] is the sub-list for method input_type
+	20, // 25: clatter.v1.Clatter.Delete:input_type -> clatter.v1.DeleteRequest
+	18, // 26: clatter.v1.Clatter.DeletePrefix:input_type -> clatter.v1.DeletePrefixRequest
+	11, // 27: clatter.v1.Clatter.GetTTL:input_type -> clatter.v1.GetRequest
+	17, // 28: clatter.v1.Clatter.Touch:input_type -> clatter.v1.TouchRequest
+	21, // 29: clatter.v1.Clatter.Txn:input_type -> clatter.v1.TxnRequest
+	23, // 30: clatter.v1.Clatter.Watch:input_type -> clatter.v1.WatchRequest
+	2,  // 31: clatter.v1.Clatter.GetCounter:input_type -> clatter.v1.NameRequest
+	25, // 32: clatter.v1.Clatter.AddCounter:input_type -> clatter.v1.AddCounterRequest
+	27, // 33: clatter.v1.Clatter.Allow:input_type -> clatter.v1.AllowRequest
+	29, // 34: clatter.v1.Clatter.SubmitTask:input_type -> clatter.v1.SubmitTaskRequest
+	31, // 35: clatter.v1.Clatter.WaitTask:input_type -> clatter.v1.WaitTaskRequest
+	33, // 36: clatter.v1.Clatter.ReserveTask:input_type -> clatter.v1.ReserveTaskRequest
+	36, // 37: clatter.v1.Clatter.ExtendTask:input_type -> clatter.v1.ExtendTaskRequest
+	38, // 38: clatter.v1.Clatter.FinishTask:input_type -> clatter.v1.FinishTaskRequest
+	39, // 39: clatter.v1.Clatter.RegisterService:input_type -> clatter.v1.RegisterServiceRequest
+	41, // 40: clatter.v1.Clatter.DrainService:input_type -> clatter.v1.DrainServiceRequest
+	40, // 41: clatter.v1.Clatter.DeregisterService:input_type -> clatter.v1.Registration
+	42, // 42: clatter.v1.Clatter.LookupService:input_type -> clatter.v1.LookupServiceRequest
+	42, // 43: clatter.v1.Clatter.WatchService:input_type -> clatter.v1.LookupServiceRequest
+	5,  // 44: clatter.v1.Clatter.OpenSession:output_type -> clatter.v1.Session
+	5,  // 45: clatter.v1.Clatter.RenewSession:output_type -> clatter.v1.Session
+	1,  // 46: clatter.v1.Clatter.CloseSession:output_type -> clatter.v1.Empty
+	7,  // 47: clatter.v1.Clatter.Lock:output_type -> clatter.v1.Hold
+	1,  // 48: clatter.v1.Clatter.Unlock:output_type -> clatter.v1.Empty
+	7,  // 49: clatter.v1.Clatter.Campaign:output_type -> clatter.v1.Hold
+	1,  // 50: clatter.v1.Clatter.Resign:output_type -> clatter.v1.Empty
+	10, // 51: clatter.v1.Clatter.GetLeader:output_type -> clatter.v1.Leader
+	10, // 52: clatter.v1.Clatter.WatchLeader:output_type -> clatter.v1.Leader
+	12, // 53: clatter.v1.Clatter.Get:output_type -> clatter.v1.Entry
+	14, // 54: clatter.v1.Clatter.Scan:output_type -> clatter.v1.ScanResponse
+	22, // 55: clatter.v1.Clatter.Put:output_type -> clatter.v1.WriteResponse
+	22, // 56: clatter.v1.Clatter.Delete:output_type -> clatter.v1.WriteResponse
+	19, // 57: clatter.v1.Clatter.DeletePrefix:output_type -> clatter.v1.DeletePrefixResponse
+	16, // 58: clatter.v1.Clatter.GetTTL:output_type -> clatter.v1.TTL
+	22, // 59: clatter.v1.Clatter.Touch:output_type -> clatter.v1.WriteResponse
+	22, // 60: clatter.v1.Clatter.Txn:output_type -> clatter.v1.WriteResponse
+	24, // 61: clatter.v1.Clatter.Watch:output_type -> clatter.v1.Change
+	26, // 62: clatter.v1.Clatter.GetCounter:output_type -> clatter.v1.Counter
+	26, // 63: clatter.v1.Clatter.AddCounter:output_type -> clatter.v1.Counter
+	28, // 64: clatter.v1.Clatter.Allow:output_type -> clatter.v1.AllowResponse
+	30, // 65: clatter.v1.Clatter.SubmitTask:output_type -> clatter.v1.SubmitTaskResponse
+	32, // 66: clatter.v1.Clatter.WaitTask:output_type -> clatter.v1.TaskResult
+	34, // 67: clatter.v1.Clatter.ReserveTask:output_type -> clatter.v1.ReserveTaskResponse
+	37, // 68: clatter.v1.Clatter.ExtendTask:output_type -> clatter.v1.ExtendTaskResponse
+	1,  // 69: clatter.v1.Clatter.FinishTask:output_type -> clatter.v1.Empty
+	40, // 70: clatter.v1.Clatter.RegisterService:output_type -> clatter.v1.Registration
+	1,  // 71: clatter.v1.Clatter.DrainService:output_type -> clatter.v1.Empty
+	1,  // 72: clatter.v1.Clatter.DeregisterService:output_type -> clatter.v1.Empty
+	43, // 73: clatter.v1.Clatter.LookupService:output_type -> clatter.v1.Instances
+	43, // 74: clatter.v1.Clatter.WatchService:output_type -> clatter.v1.Instances
+	44, // [44:75] is the sub-list for method output_type
+	13, // [13:44] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -3490,23 +3771,25 @@ func file_clatter_proto_init() {
 	file_clatter_proto_msgTypes[8].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[11].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[14].OneofWrappers = []any{}
-	file_clatter_proto_msgTypes[15].OneofWrappers = []any{}
-	file_clatter_proto_msgTypes[18].OneofWrappers = []any{}
-	file_clatter_proto_msgTypes[24].OneofWrappers = []any{
+	file_clatter_proto_msgTypes[16].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[17].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[19].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[22].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[28].OneofWrappers = []any{
 		(*SubmitTaskRequest_Payload)(nil),
 		(*SubmitTaskRequest_PayloadJson)(nil),
 	}
-	file_clatter_proto_msgTypes[26].OneofWrappers = []any{}
-	file_clatter_proto_msgTypes[28].OneofWrappers = []any{}
-	file_clatter_proto_msgTypes[33].OneofWrappers = []any{
+	file_clatter_proto_msgTypes[30].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[32].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[37].OneofWrappers = []any{
 		(*FinishTaskRequest_Result)(nil),
 		(*FinishTaskRequest_ResultJson)(nil),
 		(*FinishTaskRequest_Error)(nil),
 		(*FinishTaskRequest_Dead)(nil),
 		(*FinishTaskRequest_SnoozeMs)(nil),
 	}
-	file_clatter_proto_msgTypes[41].OneofWrappers = []any{}
-	file_clatter_proto_msgTypes[42].OneofWrappers = []any{
+	file_clatter_proto_msgTypes[45].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[46].OneofWrappers = []any{
 		(*RegisterServiceRequest_Check_Tcp)(nil),
 		(*RegisterServiceRequest_Check_Http)(nil),
 	}
@@ -3516,7 +3799,7 @@ func file_clatter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_clatter_proto_rawDesc), len(file_clatter_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   45,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
