@@ -82,12 +82,15 @@ func keyNames(ctx context.Context, n *node.Node, _ []string, prefix string) (nam
 }
 
 func kvGetCommand(a *app) *cobra.Command {
-	var msgpack bool
+	var msgpack, ttl bool
 	cmd := &cobra.Command{
 		Use: "get KEY", Short: "Print the value of a key",
 		Long: "Print the value of a key: escaped on a terminal, and byte for byte into a file or a pipe.",
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(keyNames),
 		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
+			if ttl {
+				return a.printTTL(ctx, n, args[0])
+			}
 			e, err := n.KV("").Get(ctx, args[0])
 			switch {
 			case err != nil:
@@ -105,20 +108,40 @@ func kvGetCommand(a *app) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&msgpack, "msgpack", false, msgpackUsage)
+	cmd.Flags().BoolVar(&ttl, "ttl", false, "print the time until the key expires instead of its value")
+	cmd.MarkFlagsMutuallyExclusive("ttl", "msgpack")
 	return cmd
+}
+
+func (a *app) printTTL(ctx context.Context, n *node.Node, key string) error {
+	left, err := n.KV("").TTL(ctx, key)
+	if err != nil {
+		return kvError(err)
+	}
+	left = (left + time.Millisecond - 1).Truncate(time.Millisecond) // rounded up, because 0 means no TTL
+	view := struct {
+		keyView
+		TTL int64 `json:"ttl_ms"`
+	}{viewOfKey(key, 0), left.Milliseconds()}
+	if left == 0 {
+		return a.printLine(view, "none")
+	}
+	return a.printLine(view, "%v", left)
 }
 
 func kvPutCommand(a *app) *cobra.Command {
 	var (
-		file              string
-		ttl               time.Duration
-		ifRev             uint64
-		ifAbsent, msgpack bool
+		file               string
+		ttl                time.Duration
+		ifRev              uint64
+		ifAbsent, msgpack  bool
+		keepTTL, keepValue bool
 	)
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Set a key",
 		Long: `Set a key. Without VALUE, or with "-", the value is read byte for byte from standard input.`,
 		Example: `  clatter kv put config/mode maintenance --ttl 1h
+  clatter kv put config/mode --keep-value --ttl 2h
   clatter kv put certs/ca < ca.der
   clatter kv put config/offset -- -5`,
 		Args: argCount(1, 2), ValidArgsFunction: a.completeFirst(keyNames),
@@ -132,6 +155,18 @@ func kvPutCommand(a *app) *cobra.Command {
 			}
 			if ifAbsent || cmd.Flags().Changed("if-rev") {
 				opts = append(opts, kv.IfRev(kv.Rev(ifRev)))
+			}
+			if keepTTL {
+				opts = append(opts, kv.KeepTTL())
+			}
+			if keepValue {
+				if len(args) > 1 || ttl == 0 {
+					return usageErrorf("--keep-value only renews a TTL: give --ttl, and no value")
+				}
+				return a.online(func(ctx context.Context, n *node.Node, _ []string) error {
+					rev, err := n.KV("").Touch(ctx, args[0], opts...)
+					return a.reportPut(ctx, n, args[0], rev, err)
+				})(cmd, args)
 			}
 			limit := kv.MaxValue
 			if msgpack {
@@ -148,11 +183,7 @@ func kvPutCommand(a *app) *cobra.Command {
 			}
 			return a.online(func(ctx context.Context, n *node.Node, _ []string) error {
 				rev, err := n.KV("").Put(ctx, args[0], value, opts...)
-				if err != nil {
-					return kvError(err)
-				}
-				attach.Audit(ctx, n, audit.PutKey, args[0])
-				return a.printLine(viewOfKey(args[0], rev), "Set %s at revision %d.", display.Quote(args[0]), rev)
+				return a.reportPut(ctx, n, args[0], rev, err)
 			})(cmd, args)
 		},
 	}
@@ -162,8 +193,22 @@ func kvPutCommand(a *app) *cobra.Command {
 	flags.BoolVar(&ifAbsent, "if-absent", false, "exit with 5 if the key exists")
 	flags.Uint64Var(&ifRev, "if-rev", 0, "exit with 5 unless the key has this `revision`")
 	flags.BoolVar(&msgpack, "msgpack", false, "read the value as JSON and store it as msgpack, for kv.Map")
+	flags.BoolVar(&keepTTL, "keep-ttl", false, "if the key exists, keep its TTL and its session; --ttl then applies only to a new key")
+	flags.BoolVar(&keepValue, "keep-value", false, "keep the value of an existing key, and only give it the new --ttl")
 	cmd.MarkFlagsMutuallyExclusive("if-absent", "if-rev")
+	for _, name := range []string{"keep-ttl", "file", "msgpack", "if-absent"} {
+		cmd.MarkFlagsMutuallyExclusive("keep-value", name)
+	}
 	return cmd
+}
+
+// reportPut prints and audits the result of a write.
+func (a *app) reportPut(ctx context.Context, n *node.Node, key string, rev kv.Rev, err error) error {
+	if err != nil {
+		return kvError(err)
+	}
+	attach.Audit(ctx, n, audit.PutKey, key)
+	return a.printLine(viewOfKey(key, rev), "Set %s at revision %d.", display.Quote(key), rev)
 }
 
 // libraryKeys begins the keys in which barriers, once and other packages keep their state.
@@ -298,8 +343,8 @@ func kvListCommand(a *app) *cobra.Command {
 
 func kvWatchCommand(a *app) *cobra.Command {
 	var (
-		initial, msgpack bool
-		from             uint64
+		initial, exact, msgpack bool
+		from                    uint64
 	)
 	cmd := &cobra.Command{
 		Use: "watch [PREFIX]", Short: "Print each change of the keys with a prefix, until interrupted",
@@ -310,8 +355,11 @@ func kvWatchCommand(a *app) *cobra.Command {
 		if cmd.Flags().Changed("from") {
 			start = kv.From(kv.Rev(from))
 		}
-		synced := false
-		for c, err := range n.KV("").Watch(ctx, optionalArg(args), start) {
+		watch, synced := n.KV("").Watch, false
+		if exact {
+			watch = n.KV("").WatchKey
+		}
+		for c, err := range watch(ctx, optionalArg(args), start) {
 			switch {
 			case interrupted(ctx):
 				return nil
@@ -334,6 +382,7 @@ func kvWatchCommand(a *app) *cobra.Command {
 	})
 	flags := cmd.Flags()
 	flags.BoolVar(&initial, "initial", false, "print the existing keys first")
+	flags.BoolVar(&exact, "exact", false, "watch only the key PREFIX, and not the longer keys that begin with it")
 	flags.Uint64Var(&from, "from", 0, "begin with the changes after this `revision`")
 	flags.BoolVar(&msgpack, "msgpack", false, msgpackUsage)
 	cmd.MarkFlagsMutuallyExclusive("initial", "from")

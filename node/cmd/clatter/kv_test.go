@@ -73,3 +73,30 @@ func TestKVWatchPrintsPutsAndExpiries(t *testing.T) {
 	require.Regexp(t, `^\d+ put "watch/a" "x\\x1b\\ny"\n\d+ expire "watch/a"\n$`, p.stop(t).stdout)
 	require.Equal(t, exitOK, p.wait(t).code)
 }
+
+func TestKVReadsKeepsAndExtendsATTLWhileOneKeyIsWatched(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	c.fails(t, exitNotFound, "kv", "get", "ttl/a", "--ttl")
+	c.fails(t, exitNotFound, "kv", "put", "ttl/a", "--keep-value", "--ttl", "1h")
+	c.fails(t, exitUsage, "kv", "put", "ttl/a", "--keep-value")
+	c.fails(t, exitUsage, "kv", "put", "ttl/a", "x", "--keep-value", "--ttl", "1h")
+	p := c.start(t, "kv", "watch", "ttl/a", "--exact")
+	p.await(t, "Watching")
+
+	c.ok(t, "kv", "put", "ttl/ab", "other")
+	require.Equal(t, "none\n", c.ok(t, "kv", "get", "ttl/ab", "--ttl"))
+	c.ok(t, "kv", "put", "ttl/a", "x", "--ttl", "100h30m")
+	c.ok(t, "kv", "put", "ttl/a", "y", "--keep-ttl")
+	require.Regexp(t, `^100h\d`, c.ok(t, "kv", "get", "ttl/a", "--ttl"))
+	c.ok(t, "kv", "put", "ttl/a", "--keep-value", "--ttl", "200h30m")
+	var left struct {
+		TTL int64 `json:"ttl_ms"`
+	}
+	c.json(t, &left, "kv", "get", "ttl/a", "--ttl")
+	require.EqualValues(t, 200, left.TTL/3_600_000)
+
+	c.ok(t, "kv", "del", "ttl/a")
+	p.await(t, "delete")
+	require.Regexp(t, `^\d+ put "ttl/a" "x"\n(\d+ put "ttl/a" "y"\n){2}\d+ delete "ttl/a"\n$`, p.stop(t).stdout)
+}
