@@ -22,7 +22,7 @@ func runDemos(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
-	for _, d := range []demo{demoSetNX, demoRedlock, demoFence, demoWindow, demoDecide, demoIncrement} {
+	for _, d := range []demo{demoSetNX, demoRedlock, demoFence, demoWindow, demoDecide, demoIncrement, demoBroadcast} {
 		lines, err := d(ctx, n)
 		if err != nil {
 			return err
@@ -119,4 +119,25 @@ func demoIncrement(ctx context.Context, n *node.Node) ([]string, error) {
 	}
 	e, err := keys.Get(ctx, "hits")
 	return []string{fmt.Sprintf("compare-and-swap: 20 concurrent increments make %s", e.Value)}, err
+}
+
+func demoBroadcast(ctx context.Context, n *node.Node) ([]string, error) {
+	stale := Broadcast{n.KV("recipes/topics/"), "stale"}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	cache := map[string]string{}
+	var sent error
+	err := stale.Listen(ctx, func() {
+		cache = map[string]string{"ada": "admin", "bob": "guest"} // anything cached before may be stale
+		if sent = stale.Send(ctx, []byte("ada")); sent != nil {
+			stop()
+		}
+	}, func(user []byte) {
+		delete(cache, string(user))
+		stop()
+	})
+	if errors.Is(err, context.Canceled) {
+		err = sent
+	}
+	return []string{fmt.Sprintf("broadcast: ada is invalidated; the cache has %v", cache)}, err
 }

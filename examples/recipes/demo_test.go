@@ -30,6 +30,7 @@ func Example() {
 	// fixed window of 3 a minute: 3 of 5 calls pass at second 61
 	// decide: 5 different proposals, 1 result
 	// compare-and-swap: 20 concurrent increments make 20
+	// broadcast: ada is invalidated; the cache has map[bob:guest]
 }
 
 func TestKeyRecipesHoldAcrossNodesAndALeaderCrash(t *testing.T) {
