@@ -32,7 +32,7 @@ func (e *BackupError) Error() string { return "no backup that can be restored: "
 // Is makes the error an ErrInvalid.
 func (e *BackupError) Is(target error) bool { return target == consensus.ErrInvalid }
 
-// loadBackup is backupfile.Load with the public error.
+// loadBackup decodes a backup. What is wrong with it is a *BackupError, and other errors are those of r.
 func loadBackup(r io.Reader) (backupfile.Head, *machine.Machine, error) {
 	head, m, err := backupfile.Load(r)
 	if reason, ok := errors.AsType[backupfile.Invalid](err); ok {

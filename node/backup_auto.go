@@ -5,15 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive"
-	"github.com/clatter-go/clatter/node/internal/backupfile"
 	"github.com/clatter-go/clatter/node/internal/leaveplan"
 )
 
@@ -62,27 +57,8 @@ func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
 		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, Strict: b.Strict, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
 		Cluster: n.cluster, Node: n.name, Secrets: n.secrets.Current,
-		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name), Write: n.writeLocalBackup, Load: n.loadStoredBackup,
+		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name),
 	})
-}
-
-// writeLocalBackup writes a backup of what this node's replica has applied.
-func (n *Node) writeLocalBackup(ctx context.Context, w io.Writer, taken time.Time) (index uint64, err error) {
-	return backupfile.Write(ctx, w, n.cluster, taken, n.engine.LocalState().Copy)
-}
-
-// loadStoredBackup decodes a backup, and tells damage from other reasons not to restore it.
-func (n *Node) loadStoredBackup(r io.Reader) (*machine.Machine, error) {
-	head, m, err := loadBackup(r)
-	switch invalid, ok := errors.AsType[*BackupError](err); {
-	case head.Version > version.Newest:
-		return nil, fmt.Errorf("it has cluster version %d, and this build supports up to %d; run the build that wrote it", head.Version, version.Newest)
-	case ok:
-		return nil, fmt.Errorf("%w: %s", archive.ErrDamaged, invalid.Reason)
-	case err == nil && head.Cluster != n.cluster:
-		return nil, fmt.Errorf("it is of the cluster %s; check Cluster and the store", display.Quote(head.Cluster))
-	}
-	return m, err
 }
 
 // startFinalBackup saves the state in the background if the cluster may end with this node. The

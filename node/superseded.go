@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // ErrSuperseded reports that the node has closed itself, because its cluster has no data directories and
@@ -61,7 +62,7 @@ func (n *Node) saveToTemp() (path string, err error) {
 		return "", err
 	}
 	err = n.backups.Encrypted(f, func(w io.Writer) error {
-		_, err := n.writeLocalBackup(context.Background(), w, time.Now())
+		_, err := backupfile.Write(context.Background(), w, n.cluster, time.Now(), n.engine.LocalState().Copy)
 		return err
 	})
 	if err = errors.Join(err, f.Close()); err != nil {

@@ -8,7 +8,6 @@ package archive
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/localstate"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/backup"
 )
@@ -38,11 +36,6 @@ type Config struct {
 	Secrets       func() [][]byte
 	Replica       localstate.Replica
 	Logger        *slog.Logger
-
-	// Write writes a backup of the replica's state, and returns its log index.
-	Write func(ctx context.Context, w io.Writer, taken time.Time) (index uint64, err error)
-	// Load decodes a backup. Its error is ErrDamaged if the bytes are at fault.
-	Load func(r io.Reader) (*machine.Machine, error)
 }
 
 const (

@@ -14,6 +14,8 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // An encrypted backup is
@@ -24,8 +26,6 @@ import (
 // of a chunk is its number. All chunks but the last are full, and the last is shorter, so a file that
 // is cut off or extended fails to authenticate. The CRC tells a damaged header from a wrong key.
 const (
-	EncryptedMagic = "clatter encrypted backup 1\n"
-
 	saltBytes  = 32
 	checkBytes = 8
 	chunkBytes = 64 << 10
@@ -49,7 +49,7 @@ func (c *chunkCipher) nextNonce() []byte {
 }
 
 func derive(key, salt []byte) (c chunkCipher, check []byte, err error) {
-	derived, err := hkdf.Key(sha256.New, key, salt, EncryptedMagic, checkBytes+32)
+	derived, err := hkdf.Key(sha256.New, key, salt, backupfile.EncryptedMagic, checkBytes+32)
 	if err != nil {
 		return c, nil, err
 	}
@@ -69,7 +69,7 @@ func Encrypt(w io.Writer, key []byte) (io.WriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := slices.Concat([]byte(EncryptedMagic), salt, check)
+	head := slices.Concat([]byte(backupfile.EncryptedMagic), salt, check)
 	_, err = w.Write(binary.BigEndian.AppendUint32(head, crc32.ChecksumIEEE(head)))
 	return &encrypter{chunkCipher: c, to: w}, err
 }
@@ -103,19 +103,19 @@ func (e *encrypter) flush() error {
 // Decrypt returns the plain text of r, or all of r if it is not encrypted. Its errors and those of the
 // reader are ErrKey, ErrDamaged, or those of r.
 func Decrypt(r io.Reader, keys [][]byte) (io.Reader, error) {
-	const checkAt, sumAt = len(EncryptedMagic) + saltBytes, len(EncryptedMagic) + saltBytes + checkBytes
+	const checkAt, sumAt = len(backupfile.EncryptedMagic) + saltBytes, len(backupfile.EncryptedMagic) + saltBytes + checkBytes
 	in := bufio.NewReader(r)
 	head, err := in.Peek(sumAt + crc32.Size)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
 		return nil, err
-	case !bytes.HasPrefix(head, []byte(EncryptedMagic)):
+	case !bytes.HasPrefix(head, []byte(backupfile.EncryptedMagic)):
 		return in, nil
 	case err != nil || crc32.ChecksumIEEE(head[:sumAt]) != binary.BigEndian.Uint32(head[sumAt:]):
 		return nil, fmt.Errorf("%w: its encryption header is truncated or changed", ErrDamaged)
 	}
 	for _, key := range keys {
-		c, check, err := derive(key, head[len(EncryptedMagic):checkAt])
+		c, check, err := derive(key, head[len(backupfile.EncryptedMagic):checkAt])
 		if err != nil {
 			return nil, err
 		}

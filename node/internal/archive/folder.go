@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 const (
@@ -132,21 +133,21 @@ type writeError struct{ error }
 func (e writeError) Unwrap() error { return e.error }
 
 // putAndCompare writes an object whose content never changes, and reads it back. It deletes one that differs.
-func (f *folder) putAndCompare(ctx context.Context, name string, data *blocks) error {
-	file := &blocks{parts: slices.Clone(data.parts), size: data.size} // an abandoned attempt may outlast data.drain
-	err := f.hedged(ctx, &f.writes, "write "+f.path(name), file.size, func(ctx context.Context, p *progress) error {
+func (f *folder) putAndCompare(ctx context.Context, name string, data *backupfile.Blocks) error {
+	file := &backupfile.Blocks{Parts: slices.Clone(data.Parts), Size: data.Size} // an abandoned attempt may outlast data.Drain
+	err := f.hedged(ctx, &f.writes, "write "+f.path(name), file.Size, func(ctx context.Context, p *progress) error {
 		// The reader can seek, which lets a store's client repeat a request.
-		return f.store.Put(ctx, f.path(name), io.NewSectionReader(watchedFile{file, p}, 0, file.size), file.size)
+		return f.store.Put(ctx, f.path(name), io.NewSectionReader(watchedFile{file, p}, 0, file.Size), file.Size)
 	})
 	if err != nil {
 		return writeError{err}
 	}
 	stored := sha256.New()
-	if err := f.read(ctx, name, data.size+1, stored); err != nil {
+	if err := f.read(ctx, name, data.Size+1, stored); err != nil {
 		return err
 	}
 	written := sha256.New()
-	for _, part := range data.parts {
+	for _, part := range data.Parts {
 		written.Write(part)
 	}
 	if !bytes.Equal(stored.Sum(nil), written.Sum(nil)) {

@@ -5,12 +5,12 @@ import (
 	"io"
 	"slices"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 func TestEncryptionDetectsEveryChange(t *testing.T) {
@@ -36,7 +36,7 @@ func TestEncryptionDetectsEveryChange(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, plain, got)
 
-		for _, at := range []int{len(EncryptedMagic), len(file) / 2, len(file) - 17, len(file) - 16, len(file) - 1} {
+		for _, at := range []int{len(backupfile.EncryptedMagic), len(file) / 2, len(file) - 17, len(file) - 16, len(file) - 1} {
 			changed := slices.Clone(file)
 			changed[at] ^= 1
 			for _, damaged := range [][]byte{changed, file[:at], append(slices.Clone(file), '\n')} {
@@ -44,18 +44,6 @@ func TestEncryptionDetectsEveryChange(t *testing.T) {
 				require.ErrorIs(t, err, ErrDamaged, "size %d, byte %d", size, at)
 			}
 		}
-	}
-}
-
-func TestBlocksReturnWhatWasWritten(t *testing.T) {
-	for _, size := range []int{0, 1, blockBytes, blockBytes + 1000} {
-		want := bytes.Repeat([]byte("1234567"), size/7+1)[:size]
-		var b blocks
-		for piece := range slices.Chunk(want, 999) {
-			_, err := b.Write(piece)
-			require.NoError(t, err)
-		}
-		require.NoError(t, iotest.TestReader(b.reader(), want))
 	}
 }
 

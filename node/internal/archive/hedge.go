@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // maxAttempts is how many attempts of one call may run at the same time.
@@ -102,7 +104,7 @@ type download struct {
 
 // copy reads r to its end.
 func (d *download) copy(r io.Reader, limit int64, p *progress) error {
-	block := make([]byte, min(limit+1, blockBytes))
+	block := make([]byte, min(limit+1, backupfile.BlockBytes))
 	r = io.LimitReader(r, limit)
 	for offset, filled := int64(0), 0; ; {
 		n, err := r.Read(block[filled:])

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // seed gives a new cluster its first state.
@@ -145,16 +147,16 @@ func (a *Archiver) loadNewest(ctx context.Context, c catalog, previous claim) (*
 
 // load downloads a backup before it decodes it, so that a broken transfer is not taken for damage.
 func (a *Archiver) load(ctx context.Context, f file) (m *machine.Machine, err error) {
-	var data blocks
+	var data backupfile.Blocks
 	if err := a.folder.read(ctx, f.name, f.size+1, &data); err != nil {
 		return nil, err
 	}
-	if data.size != f.size {
-		return nil, fmt.Errorf("read %s: the backup store lists %d bytes, and returned %d", a.folder.path(f.name), f.size, data.size)
+	if data.Size != f.size {
+		return nil, fmt.Errorf("read %s: the backup store lists %d bytes, and returned %d", a.folder.path(f.name), f.size, data.Size)
 	}
-	plain, err := Decrypt(data.drain(), a.cfg.Keys)
+	plain, err := Decrypt(data.Drain(), a.cfg.Keys)
 	if err == nil {
-		m, err = a.cfg.Load(plain)
+		m, err = a.decode(plain)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the backup %s cannot be restored: %w", a.folder.path(f.name), err)
@@ -163,6 +165,20 @@ func (a *Archiver) load(ctx context.Context, f file) (m *machine.Machine, err er
 		a.cfg.Logger.Warn("backups: a key is set, but the backup to restore is not encrypted", "backup", a.folder.path(f.name))
 	}
 	return m, nil
+}
+
+// decode decodes a backup. Its error is ErrDamaged if the bytes are at fault.
+func (a *Archiver) decode(r io.Reader) (*machine.Machine, error) {
+	head, m, err := backupfile.Load(r)
+	switch invalid, ok := errors.AsType[backupfile.Invalid](err); {
+	case head.Version > version.Newest:
+		return nil, fmt.Errorf("it has cluster version %d, and this build supports up to %d; run the build that wrote it", head.Version, version.Newest)
+	case ok:
+		return nil, fmt.Errorf("%w: %s", ErrDamaged, string(invalid))
+	case err == nil && head.Cluster != a.cfg.Cluster:
+		return nil, fmt.Errorf("it is of the cluster %s; check Cluster and the store", display.Quote(head.Cluster))
+	}
+	return m, err
 }
 
 // logRestore says what was restored, and how much is lost.

@@ -14,23 +14,19 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // encode returns the replica's state as a compressed and, with a key, encrypted file. It is built in
 // memory so that a slow store does not make the replica keep old versions of its records.
-func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *blocks, index uint64, err error) {
-	var buf blocks
-	out, finish := io.Writer(&buf), func() error { return nil }
-	if len(a.cfg.Keys) > 0 {
-		encrypted, err := Encrypt(&buf, a.cfg.Keys[0])
-		if err != nil {
-			return nil, 0, err
-		}
-		out, finish = encrypted, encrypted.Close
-	}
-	compressed, _ := gzip.NewWriterLevel(out, gzip.BestSpeed) // fails only for an invalid level
-	index, err = a.cfg.Write(ctx, compressed, taken)
-	if err := errors.Join(err, compressed.Close(), finish()); err != nil {
+func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *backupfile.Blocks, index uint64, err error) {
+	var buf backupfile.Blocks
+	err = a.Encrypted(&buf, func(w io.Writer) error {
+		compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // fails only for an invalid level
+		index, err = backupfile.Write(ctx, compressed, a.cfg.Cluster, taken, a.cfg.Replica.Copy)
+		return errors.Join(err, compressed.Close())
+	})
+	if err != nil {
 		return nil, 0, fmt.Errorf("encode the state: %w", err)
 	}
 	return &buf, index, nil
@@ -54,7 +50,7 @@ func (a *Archiver) save(ctx context.Context, taken time.Time) (saved, error) {
 			"backup_took", took.Round(time.Millisecond), "leave_timeout", a.cfg.LeaveTimeout)
 	}
 	a.update(func(s *state) { s.newest, s.saveTime = f, took })
-	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", data.size, "took", took)
+	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", data.Size, "took", took)
 	return saved{f, data}, nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // verifyEvery is the time between two backups that a process decodes. Decoding takes as much memory as
@@ -25,7 +26,7 @@ var errUndecodable = errors.New("this build cannot decode a backup that it has j
 // saved is a backup that is in the store, with the bytes that the store has returned for it. The zero value is none.
 type saved struct {
 	file
-	data *blocks
+	data *backupfile.Blocks
 }
 
 // verify decodes a backup as a restore would, unless this process has decoded one within verifyEvery.
@@ -38,19 +39,19 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 	if b.data == nil {
 		return nil
 	}
-	used := b.data.size
+	used := b.data.Size
 	defer func() {
-		if *b.data = (blocks{}); used >= collectAbove {
+		if *b.data = (backupfile.Blocks{}); used >= collectAbove {
 			runtime.GC()
 		}
 	}()
 	if before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
 		return nil
 	}
-	plain, err := Decrypt(contextReader{ctx, b.data.drain()}, a.cfg.Keys)
+	plain, err := Decrypt(contextReader{ctx, b.data.Drain()}, a.cfg.Keys)
 	if err == nil {
 		var m *machine.Machine
-		if m, err = a.cfg.Load(plain); m != nil {
+		if m, err = a.decode(plain); m != nil {
 			used = max(used, m.Size())
 		}
 	}

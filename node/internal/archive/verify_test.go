@@ -2,8 +2,6 @@ package archive_test
 
 import (
 	"context"
-	"errors"
-	"io"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -16,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // soleVoter is a replica that leads a cluster of one.
@@ -33,26 +32,25 @@ func (soleVoter) Standing() forming.Standing {
 	return forming.Standing{Group: forming.Group{Cluster: 1}}
 }
 
-// faultyBuild stands for a build that can lose the ability to decode what it writes.
+// faultyBuild is the replica of a build that can begin to write a state that it cannot decode.
 type faultyBuild struct {
-	broken           atomic.Bool
-	written, decoded atomic.Uint64
+	soleVoter
+	broken  atomic.Bool
+	written atomic.Uint64
+}
+
+func (b *faultyBuild) Copy(ctx context.Context, to backupfile.Target) error {
+	state := machine.New().Encode()
+	if b.broken.Load() {
+		state = state[:len(state)/2]
+	}
+	return backupfile.InMemory(b.written.Add(1), 0, state)(ctx, to)
 }
 
 func (b *faultyBuild) start(f *fleet) *archive.Archiver {
 	return archive.Start(archive.Config{
 		Store: f.store, Interval: time.Minute, Keep: backup.Retention{Last: 3}, Cluster: "shop", Node: "n0",
-		Secrets: func() [][]byte { return [][]byte{[]byte("secret")} }, Replica: soleVoter{}, Logger: slog.New(slog.NewTextHandler(f.log, nil)),
-		Write: func(_ context.Context, w io.Writer, _ time.Time) (uint64, error) {
-			_, err := io.WriteString(w, "state")
-			return b.written.Add(1), err
-		},
-		Load: func(io.Reader) (*machine.Machine, error) {
-			if b.decoded.Add(1); b.broken.Load() {
-				return nil, errors.New("malformed message")
-			}
-			return machine.New(), nil
-		},
+		Secrets: func() [][]byte { return [][]byte{[]byte("secret")} }, Replica: b, Logger: slog.New(slog.NewTextHandler(f.log, nil)),
 	})
 }
 
@@ -68,7 +66,6 @@ func TestTheFirstBackupAndOneAnHourAreDecoded(t *testing.T) {
 		require.Equal(f, first, a.Status().Verified, "the later backups were only read back")
 		time.Sleep(time.Minute)
 		require.Equal(f, a.Status().Newest, a.Status().Verified)
-		require.EqualValues(f, 2, build.decoded.Load())
 	})
 }
 
@@ -104,7 +101,7 @@ func TestLeaveReportsAFinalBackupThatCannotBeDecodedAndKeepsIt(t *testing.T) {
 		a := build.start(f)
 		time.Sleep(time.Second)
 		periodic := f.store.backups()
-		require.ErrorContains(f, a.Leave(f.within(time.Minute), true), "malformed message")
+		require.ErrorIs(f, a.Leave(f.within(time.Minute), true), archive.ErrDamaged)
 		require.Len(f, f.store.backups(), 1)
 		require.NotEqual(f, periodic, f.store.backups())
 	})

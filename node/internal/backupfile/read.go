@@ -10,15 +10,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/node/internal/archive"
 )
 
 const (
 	gzipMagic = "\x1f\x8b"
+
+	// EncryptedMagic begins a backup that package archive has encrypted.
+	EncryptedMagic = "clatter encrypted backup 1\n"
 
 	textAdvice = "a backup is binary, so copy it again without a text conversion, a terminal or a PowerShell redirection"
 )
@@ -34,29 +35,17 @@ func Load(r io.Reader) (Head, *machine.Machine, error) {
 	if err != nil {
 		return head, nil, err
 	}
-	m, err := machine.Load(&state, head.Bytes) // each block is dropped once it is read
+	m, err := machine.Load(state.Drain(), head.Bytes)
 	if err != nil {
 		return head, nil, Invalid(err.Error())
 	}
 	return head, m, nil
 }
 
-// blocks collects bytes without ever copying what it has.
-type blocks struct{ net.Buffers }
-
-func (b *blocks) Write(p []byte) (int, error) {
-	if last := len(b.Buffers) - 1; last >= 0 && len(b.Buffers[last]) < 4<<10 { // of a reader that gives little at a time
-		b.Buffers[last] = append(b.Buffers[last], p...)
-	} else {
-		b.Buffers = append(b.Buffers, bytes.Clone(p))
-	}
-	return len(p), nil
-}
-
 // readWhole returns the first line and the state of a backup, which may be compressed with gzip.
 // It reads r to its end. What is wrong with the backup is an Invalid, other errors are those of r.
 // No error quotes the input, which may be a secret that was given by mistake.
-func readWhole(r io.Reader) (head Head, _ net.Buffers, _ error) {
+func readWhole(r io.Reader) (head Head, _ *Blocks, _ error) {
 	in := bufio.NewReaderSize(r, maxHead)
 	start, err := peek(in, len(gzipMagic))
 	if err != nil {
@@ -72,7 +61,7 @@ func readWhole(r io.Reader) (head Head, _ net.Buffers, _ error) {
 	}
 	sum := sha256.New()
 	sum.Write(line)
-	var state blocks // grows with what comes: the length is only a claim
+	var state Blocks // grows with what comes: the length is only a claim
 	n, err := io.CopyN(io.MultiWriter(&state, sum), in, head.Bytes)
 	want := make([]byte, sha256.Size)
 	if err == nil {
@@ -97,7 +86,7 @@ func readWhole(r io.Reader) (head Head, _ net.Buffers, _ error) {
 	case len(rest) > 0:
 		return head, nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
 	}
-	return head, state.Buffers, nil
+	return head, &state, nil
 }
 
 // readHead reads the first line.
@@ -174,7 +163,7 @@ var foreignFormats = []struct {
 	{0, "\x78\x5e", "compressed with zlib", "decompress it first"},
 	{0, "\x78\x9c", "compressed with zlib", "decompress it first"},
 	{0, "\x78\xda", "compressed with zlib", "decompress it first"},
-	{0, archive.EncryptedMagic, "encrypted", "open it with BackupConfig.Decrypt"},
+	{0, EncryptedMagic, "encrypted", "open it with BackupConfig.Decrypt"},
 	{0, "age-encryption.org/", "encrypted with age", "decrypt it first"},
 	{0, "-----BEGIN AGE", "encrypted with age", "decrypt it first"},
 	{0, "-----BEGIN PGP", "encrypted with PGP", "decrypt it first"},

@@ -42,7 +42,10 @@ func packedBy(t testing.TB, data []byte, open func(io.Writer) (io.Writer, io.Clo
 
 func readBackup(r io.Reader) ([]byte, error) {
 	_, state, err := readWhole(r)
-	return slices.Concat(state...), err
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(state.Parts...), nil
 }
 
 func gzipOf(t testing.TB, data []byte) []byte {

@@ -1,0 +1,23 @@
+package backupfile
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestBlocksReturnWhatWasWritten(t *testing.T) {
+	for _, size := range []int{0, 1, BlockBytes, BlockBytes + 1000} {
+		want := bytes.Repeat([]byte("1234567"), size/7+1)[:size]
+		var b Blocks
+		for piece := range slices.Chunk(want, 999) {
+			_, err := b.Write(piece)
+			require.NoError(t, err)
+		}
+		require.NoError(t, iotest.TestReader(io.NewSectionReader(&b, 0, b.Size), want))
+	}
+}
