@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
@@ -186,4 +187,40 @@ func (a *Admin) changeRole(ctx context.Context, act audit.Act, node string, do f
 		return fmt.Errorf("node %.64q: %w: a name has the form %s", node, consensus.ErrInvalid, address.NameForm)
 	}
 	return a.node.audited(ctx, act, node, do(ctx, node))
+}
+
+// ResetVoters continues a cluster without data directories that has lost its majority, from the newest
+// state of a survivor or the backup store. The caller confirms that every node that does not answer has
+// stopped. If such nodes are only cut off, two clusters can result, which grant the same locks until they
+// meet and one gives way. With a backup store, the reset waits for as long as they renew their claim there.
+//
+// It returns when this node is ready, which takes more than the longest lease; see docs/forming.md. If ctx
+// ends during that wait, the reset goes on. The error is a *consensus.SeatError if the cluster has a
+// leader, a running majority or data directories; for those, see [Recover].
+func (a *Admin) ResetVoters(ctx context.Context) error {
+	if err := a.node.engine.LocalState().ConfirmLoss(ctx); err != nil {
+		return err
+	}
+	if err := a.node.Ready(ctx); err != nil {
+		return fmt.Errorf("the reset of the voters has begun, but has not finished: %w", err)
+	}
+	return nil
+}
+
+// FinalizeManually, as [Config].FinalizeAfter, holds the cluster version until [Admin.Finalize].
+const FinalizeManually time.Duration = -1
+
+// Finalize ends an upgrade: it raises the cluster version to the build level of this node, whatever
+// [Config].FinalizeAfter says. It is idempotent, and returns nil if the cluster is already at that
+// version.
+//
+// It cannot be undone. Older builds cannot join the cluster afterwards, nor read its directories or
+// new backups, so take a backup with [Admin.Snapshot] first.
+//
+// Every living member must support the version, and every voter and standby must be running.
+// Otherwise Finalize fails after a few seconds with a [*consensus.VersionError] that names the
+// nodes. If ctx ends first, the error is [consensus.ErrNoQuorum] when no leader was reached, and
+// [consensus.ErrUnknown] when the version may have been raised.
+func (a *Admin) Finalize(ctx context.Context) error {
+	return a.node.audited(ctx, audit.Finalize, "", a.node.engine.Finalize(ctx))
 }

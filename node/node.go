@@ -432,10 +432,8 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	if err := ctx.Err(); err != nil {
 		return Status{}, context.Cause(ctx)
 	}
-	select {
-	case <-n.closed:
+	if n.isClosed() {
 		return Status{}, fmt.Errorf("status of node %s: %w", n.name, consensus.ErrClosed)
-	default:
 	}
 	return Status(n.engine.Status()), nil
 }

@@ -25,39 +25,30 @@ func (path PolicyFile) load() (*rules, error) {
 	if err != nil {
 		return nil, &ConfigError{Field: "Authorize", Reason: "policy file: " + err.Error()}
 	}
-	r := &policyReloader{file: file}
-	r.current.Store(file.Initial)
-	return &rules{
-		authorize: func(q access.Question) error { return r.current.Load().Authorize(q) },
-		digest:    func() string { return r.current.Load().Digest() },
-		follow:    r.start,
-	}, nil
-}
-
-// policyReloader keeps one node's policy up to date with its file.
-type policyReloader struct {
-	file    *conffile.File[*policyfile.Policy]
-	current atomic.Pointer[policyfile.Policy]
-}
-
-// start follows the file until n is closed.
-func (r *policyReloader) start(n *Node, cfg *Config) {
-	log, nonVoter := cfg.Logger.With("node", n.name), cfg.NonVoter
-	apply := func(next *policyfile.Policy) error {
-		if err := keepsQuorum(next, n.engine.Status().Voters); err != nil {
-			return err
-		}
-		if r.current.Swap(next).Digest() == next.Digest() {
+	var current atomic.Pointer[policyfile.Policy]
+	current.Store(file.Initial)
+	follow := func(n *Node, cfg *Config) {
+		log, nonVoter := cfg.Logger.With("node", n.name), cfg.NonVoter
+		n.host.Add(&attach.Part{Close: file.Follow(&n.host.Files, "policy", log, func(next *policyfile.Policy) error {
+			if err := keepsQuorum(next, n.engine.Status().Voters); err != nil {
+				return err
+			}
+			if current.Swap(next).Digest() == next.Digest() {
+				return nil
+			}
+			n.access.Notify()
+			log.Info("the policy has changed", "digest", next.Digest())
+			if !nonVoter && next.MayVote(n.name) && !file.Initial.MayVote(n.name) {
+				log.Warn("the policy now lets this node vote, which it can do only after a restart")
+			}
 			return nil
-		}
-		n.access.Notify()
-		log.Info("the policy has changed", "digest", next.Digest())
-		if !nonVoter && next.MayVote(n.name) && !r.file.Initial.MayVote(n.name) {
-			log.Warn("the policy now lets this node vote, which it can do only after a restart")
-		}
-		return nil
+		})})
 	}
-	n.host.Add(&attach.Part{Close: r.file.Follow(&n.host.Files, "policy", log, apply)})
+	return &rules{
+		authorize: func(q access.Question) error { return current.Load().Authorize(q) },
+		digest:    func() string { return current.Load().Digest() },
+		follow:    follow,
+	}, nil
 }
 
 // keepsQuorum refuses a policy that would stop the cluster, as a mistyped name of the voters does.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/textfile"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Poll is how often a file is read. Reading it by name works for every way of replacing a file,
@@ -155,12 +156,7 @@ func (f *File[T]) watch(ctx context.Context, log *slog.Logger, apply func(T) err
 	}
 	log = log.With("file", display.Text(f.path))
 	previous, reported := reading{text: f.text}, ""
-	for {
-		select {
-		case <-time.After(Poll): // not a ticker: after a stall its two readings could be a moment apart
-		case <-ctx.Done():
-			return
-		}
+	for wait.Sleep(ctx, Poll) { // not a ticker: after a stall its two readings could be a moment apart
 		now := f.reread()
 		settled := now == previous
 		if previous = now; !settled || now == (reading{text: f.text}) && reported == "" {

@@ -27,44 +27,6 @@ func Observer(ctx context.Context) ObserveFunc {
 	return observe
 }
 
-// MethodStatus is answered with a JSON object: node.Status under "raft", and the fields of
-// [Details]. The first release does not have it.
-const MethodStatus = "node/status"
-
-// CheckReady, as the request, has the node fill in Details.NotReady, which may take ReadyWait, or
-// twice as long under scheduling delay.
-const (
-	CheckReady = "ready"
-	ReadyWait  = 900 * time.Millisecond
-)
-
-// The values of Details.Policy that are no digest.
-const (
-	PolicyNone = "none"     // Authorize is not set
-	PolicyFunc = "function" // it is a node.AuthorizeFunc
-)
-
-// Details is what a node knows beside its Status.
-type Details struct {
-	Time      time.Time `json:"time"` // by its wall clock
-	Pace      string    `json:"pace"`
-	Err       string    `json:"err,omitempty"`       // Status.Err
-	NotReady  string    `json:"not_ready,omitempty"` // the error of Ready
-	Strangers []string  `json:"strangers,omitempty"` // nodes of another cluster with the same name and secret
-
-	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
-
-	// Policy is PolicyNone, PolicyFunc or a digest of the policy in force. The first two releases leave it out.
-	Policy string `json:"policy,omitempty"`
-
-	// BadFiles says why the "policy" or "services" file is not in force.
-	BadFiles map[string]string `json:"bad_files,omitempty"`
-
-	API []APIProblem `json:"api,omitempty"`
-
-	Attempts []Attempts `json:"attempts,omitempty"` // only with CheckReady
-}
-
 type progressKey struct{}
 
 // WithProgress has Admin.Restore call report with the bytes that the cluster has accepted.
@@ -78,3 +40,7 @@ func Progress(ctx context.Context, done, total int64) {
 		report(done, total)
 	}
 }
+
+// SignalEcho is how long after a stop signal another one counts as the same. A process gets two at
+// once if its whole group is signalled and its parent also forwards the signal, as timeout(1) does.
+const SignalEcho = 500 * time.Millisecond

@@ -1,0 +1,87 @@
+package operator
+
+import (
+	"time"
+
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+)
+
+// MethodStatus is answered with a JSON object: node.Status under "raft", and the fields of
+// [Details]. The first release does not have it.
+const MethodStatus = "node/status"
+
+// CheckReady, as the request, has the node fill in Details.NotReady, which may take ReadyWait, or
+// twice as long under scheduling delay.
+const (
+	CheckReady = "ready"
+	ReadyWait  = 900 * time.Millisecond
+)
+
+// The values of Details.Policy that are no digest.
+const (
+	PolicyNone = "none"     // Authorize is not set
+	PolicyFunc = "function" // it is a node.AuthorizeFunc
+)
+
+// Details is what a node knows beside its Status.
+type Details struct {
+	Time      time.Time `json:"time"` // by its wall clock
+	Pace      string    `json:"pace"`
+	Err       string    `json:"err,omitempty"`       // Status.Err
+	NotReady  string    `json:"not_ready,omitempty"` // the error of Ready
+	Strangers []string  `json:"strangers,omitempty"` // nodes of another cluster with the same name and secret
+
+	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
+
+	// Policy is PolicyNone, PolicyFunc or a digest of the policy in force. The first two releases leave it out.
+	Policy string `json:"policy,omitempty"`
+
+	// BadFiles says why files that the node reloads, such as "policy", are not in force.
+	BadFiles map[string]string `json:"bad_files,omitempty"`
+
+	API []APIProblem `json:"api,omitempty"`
+
+	Attempts []Attempts `json:"attempts,omitempty"` // only with CheckReady
+}
+
+// Attempts describes a node's own attempts at one queue. It shows what the cluster's state does not:
+// volatile tasks, saga steps, refusals at a limit, and hung handlers whose tasks were given up.
+type Attempts struct {
+	Queue         string        `json:"queue"`
+	Failing       uint64        `json:"failing,omitempty"` // recent failures since the last success
+	OldestRunning time.Duration `json:"oldest_running_ns,omitempty"`
+	Blocking      int           `json:"blocking,omitempty"` // hung handlers under a limit of 1
+}
+
+// AttemptsOf lists the queues that have failing or running attempts.
+func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
+	for _, q := range r.Queues() {
+		if a := (Attempts{q.Name, q.Failing(), q.OldestRunning(), int(q.Blocking.Load())}); a.Failing > 0 || a.Blocking > 0 || a.OldestRunning > 0 {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// Network is what a node knows about faults of its network. Its fields are in the answer to
+// [MethodStatus], except from older builds.
+type Network struct {
+	Refused        []string `json:"refused,omitempty"`         // addresses of nodes with another secret, certificate or cluster name
+	SocketShortage string   `json:"socket_shortage,omitempty"` // the error for which packets were dropped in the last minute
+	AddressLost    string   `json:"address_lost,omitempty"`    // as in node.Report
+	TCP            string   `json:"tcp,omitempty"`             // the node.TCPMode
+}
+
+// The kinds of an [APIProblem].
+const (
+	APIUnauthenticated = "unauthenticated"
+	APILimit           = "limit"
+	APIExpired         = "expired"
+)
+
+// APIProblem is something that has recently happened to a caller of a node's API.
+type APIProblem struct {
+	Kind  string `json:"kind"`
+	Total uint64 `json:"total"` // since the node started
+	Last  string `json:"last"`
+}
