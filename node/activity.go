@@ -89,13 +89,8 @@ type AttemptCounts struct {
 // Activity returns what this node has done so far. It does no I/O, and works without a quorum and
 // after Close.
 func (n *Node) Activity() Activity {
-	a := activityOf(n.metrics)
-	a.Denied = n.denied()
-	return a
-}
-
-func activityOf(r *recorder.Recorder) Activity {
-	a := Activity{Time: time.Now(), Locks: []LockActivity{}, Calls: []CallActivity{}, Queues: []QueueActivity{}}
+	r := n.metrics
+	a := Activity{Time: time.Now(), Locks: []LockActivity{}, Calls: []CallActivity{}, Queues: []QueueActivity{}, Denied: n.denied()}
 	a.LeaderChanges, a.Leaderless = r.Leadership()
 	for _, l := range r.Locks() {
 		held, oldest := l.Current()

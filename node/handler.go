@@ -101,23 +101,22 @@ func answerProbe(w http.ResponseWriter, err error) {
 	fmt.Fprintln(w, "ok")
 }
 
-// reported makes a report, and answers itself if there is none at all.
-func (n *Node) reported(w http.ResponseWriter, r *http.Request) (Report, bool) {
-	report, err := n.Admin().Report(r.Context())
-	// A report without a state has all that is known here.
-	if err != nil && (report.Node == "" || errors.Is(err, consensus.ErrClosed)) {
-		http.Error(w, display.Text(err.Error()), http.StatusServiceUnavailable)
-		return report, false
+// ownReport is Admin.Report for monitoring, to which a report without a state is still of use.
+func (n *Node) ownReport(ctx context.Context) (Report, error) {
+	report, err := n.Admin().Report(ctx)
+	if report.Node != "" && !errors.Is(err, consensus.ErrClosed) {
+		err = nil
 	}
-	w.Header().Set("Cache-Control", "no-store")
-	return report, true
+	return report, err
 }
 
 func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
-	report, ok := n.reported(w, r)
-	if !ok {
+	report, err := n.ownReport(r.Context())
+	if err != nil {
+		answerProbe(w, err)
 		return
 	}
+	w.Header().Set("Cache-Control", "no-store")
 	report.redact()
 	doc, err := json.Marshal(report)
 	if err != nil {
@@ -131,7 +130,7 @@ func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
 func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	all, err := n.Metrics(r.Context())
 	if err != nil {
-		http.Error(w, display.Text(err.Error()), http.StatusServiceUnavailable)
+		answerProbe(w, err)
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
@@ -47,8 +46,8 @@ type Sample struct {
 // and clatter_state_stale is 1. No counter decreases while the node runs. After Close
 // the error is [consensus.ErrClosed].
 func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
-	report, err := n.Admin().Report(ctx)
-	if err != nil && (report.Node == "" || errors.Is(err, consensus.ErrClosed)) {
+	report, err := n.ownReport(ctx)
+	if err != nil {
 		return nil, err
 	}
 	reading, cancel := context.WithTimeout(ctx, wholeStateWait)
@@ -176,21 +175,6 @@ var stateMetrics = []metric[*State]{
 	{"gauge", "clatter_sessions", "Open sessions.", func(s *State) float64 { return float64(s.Sessions.Total) }},
 }
 
-var limitMetrics = []metric[LimitUsage]{
-	{"gauge", "clatter_limit_max", "A limit of the cluster. Calls fail at a hard one; the others drop old records.", func(l LimitUsage) float64 { return float64(l.Max) }},
-	{"gauge", "clatter_limit_used", "Usage of a limit; the highest one if the limit is for each session, name or queue.", func(l LimitUsage) float64 { return float64(l.Used) }},
-}
-
-var queueMetrics = []metric[*QueueReport]{
-	{"gauge", "clatter_queue_paused", "1 while the queue is paused.", func(q *QueueReport) float64 { return truth(q.Paused) }},
-	{"gauge", "clatter_queue_overdue_schedules", "Schedules with a tick that no node has submitted for 2 minutes.", func(q *QueueReport) float64 { return float64(q.OverdueSchedules) }},
-	{"gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
-	{"gauge", "clatter_queue_expired_tasks", "Dead tasks that missed their deadline.", func(q *QueueReport) float64 { return float64(q.Expired) }},
-	{"gauge", "clatter_queue_groups", "Groups whose final task is waiting.", func(q *QueueReport) float64 { return float64(q.Groups) }},
-	{"gauge", "clatter_queue_overridden", "1 while a run-time override replaces a configured limit.", func(q *QueueReport) float64 { return truth(q.Overridden) }},
-	{"gauge", "clatter_queue_full_ratio", "Unstarted tasks divided by MaxReady. Submits are refused at 1.", func(q *QueueReport) float64 { return float64(q.PercentFull) / 100 }},
-}
-
 // metrics adds this node's view of the cluster.
 func (r *Report) metrics(t *exposition) {
 	t.family("gauge", "clatter_node_info", "Always 1; the labels say who this is.", "cluster", "node", "addr")
@@ -224,12 +208,9 @@ func (r *Report) metrics(t *exposition) {
 // another series at whoever collects them, and there may be a million.
 func (s *State) metrics(t *exposition) {
 	addAll(t, stateMetrics, s)
-	for _, m := range limitMetrics {
-		t.family(m.kind, m.name, m.help, "limit", "hard")
-		for _, l := range s.Limits {
-			t.sample(m.of(l), string(l.Name), strconv.FormatBool(l.Hard))
-		}
-	}
+	limits := tableOf(t, s.Limits, func(l LimitUsage) []string { return []string{string(l.Name), strconv.FormatBool(l.Hard)} }, "limit", "hard")
+	limits.add("gauge", "clatter_limit_max", "A limit of the cluster. Calls fail at a hard one; the others drop old records.", func(l LimitUsage) float64 { return float64(l.Max) })
+	limits.add("gauge", "clatter_limit_used", "Usage of a limit; the highest one if the limit is for each session, name or queue.", func(l LimitUsage) float64 { return float64(l.Used) })
 	t.family("gauge", "clatter_queue_tasks", "Tasks of a durable queue.", "queue", "state")
 	queues := labelledQueues(s.Queues.First)
 	for _, q := range queues {
@@ -243,12 +224,14 @@ func (s *State) metrics(t *exposition) {
 			t.sample(float64(in.tasks), q.Name, in.state)
 		}
 	}
-	for _, m := range queueMetrics {
-		t.family(m.kind, m.name, m.help, "queue")
-		for i := range queues {
-			t.sample(m.of(&queues[i]), queues[i].Name)
-		}
-	}
+	each := tableOf(t, queues, func(q QueueReport) []string { return []string{q.Name} }, "queue")
+	each.add("gauge", "clatter_queue_paused", "1 while the queue is paused.", func(q QueueReport) float64 { return truth(q.Paused) })
+	each.add("gauge", "clatter_queue_overdue_schedules", "Schedules with a tick that no node has submitted for 2 minutes.", func(q QueueReport) float64 { return float64(q.OverdueSchedules) })
+	each.add("gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q QueueReport) float64 { return q.Oldest.Seconds() })
+	each.add("gauge", "clatter_queue_expired_tasks", "Dead tasks that missed their deadline.", func(q QueueReport) float64 { return float64(q.Expired) })
+	each.add("gauge", "clatter_queue_groups", "Groups whose final task is waiting.", func(q QueueReport) float64 { return float64(q.Groups) })
+	each.add("gauge", "clatter_queue_overridden", "1 while a run-time override replaces a configured limit.", func(q QueueReport) float64 { return truth(q.Overridden) })
+	each.add("gauge", "clatter_queue_full_ratio", "Unstarted tasks divided by MaxReady. Submits are refused at 1.", func(q QueueReport) float64 { return float64(q.PercentFull) / 100 })
 }
 
 // vacancies adds, for each class of the elections in the report, the longest current vacancy.

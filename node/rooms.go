@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"maps"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -29,24 +28,16 @@ func (p Pace) gossip() membership.Pace {
 
 // roster is what consensus needs of membership.
 type roster struct {
-	list *membership.List
-	own  *atomic.Pointer[membership.Note] // the last announcement
+	*membership.List
+	own *atomic.Pointer[membership.Note] // the last announcement
 }
-
-func (r roster) Changed() <-chan struct{}   { return r.list.Changed() }
-func (r roster) Backoff() time.Duration     { return r.list.Backoff() }
-func (r roster) Seeds() []netip.AddrPort    { return r.list.Seeds() }
-func (r roster) Rejoin(seed netip.AddrPort) { r.list.Rejoin(seed) }
-
-func (r roster) ListedSeeds() ([]netip.AddrPort, time.Time)    { return r.list.ListedSeeds() }
-func (r roster) Forwards() map[netip.AddrPort][]netip.AddrPort { return r.list.Forwards() }
 
 // Peers has also those that gossip has given up: whether a voter is dead the leader
 // decides by itself.
-func (r roster) Peers() []consensus.Peer { return consensusPeers(r.list.Peers()) }
+func (r roster) Peers() []consensus.Peer { return consensusPeers(r.List.Peers()) }
 
 // Strangers are the nodes of other clusters, which Peers leaves out.
-func (r roster) Strangers() []consensus.Peer { return consensusPeers(r.list.Strangers()) }
+func (r roster) Strangers() []consensus.Peer { return consensusPeers(r.List.Strangers()) }
 
 func consensusPeers(seen []membership.Peer) []consensus.Peer {
 	all := make([]consensus.Peer, len(seen))
@@ -63,7 +54,7 @@ func consensusPeers(seen []membership.Peer) []consensus.Peer {
 func (r roster) Announce(a consensus.Announcement) {
 	note := membership.Note(a)
 	r.own.Store(&note)
-	r.list.Note(note)
+	r.Note(note)
 }
 
 // placed are the labels that tasks can ask for. Name and zone are there without being said, so
