@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/site"
 )
 
@@ -22,8 +23,8 @@ const defaultGatewayPort = "7947"
 
 // gatewayFlags make an agent a gateway of its site.
 type gatewayFlags struct {
-	config                 site.Config
-	tlsCA, tlsCert, tlsKey string
+	config site.Config
+	tls    certfile.Paths
 }
 
 // gatewayOnly names the flags that need --site.
@@ -41,9 +42,9 @@ func (f *gatewayFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&c.Federation, "site-federation", "", "`name` of the network of gateways (default \"clatter-wan\")")
 	flags.StringVar(&c.Secret, "site-secret", "", "the gateways' `secret`; prefer the variable or a file")
 	flags.StringVar(&c.SecretFile, "site-secret-file", "", "`file` with the gateways' secret")
-	flags.StringVar(&f.tlsCA, "site-tls-ca", "", "PEM `file` of the gateways' certificate authority")
-	flags.StringVar(&f.tlsCert, "site-tls-cert", "", "PEM `file` of the certificate, with the URI spiffe://DOMAIN/node/SITE.NODE")
-	flags.StringVar(&f.tlsKey, "site-tls-key", "", "PEM `file` of that certificate's key")
+	flags.StringVar(&f.tls.CA, "site-tls-ca", "", "PEM `file` of the gateways' certificate authority")
+	flags.StringVar(&f.tls.Cert, "site-tls-cert", "", "PEM `file` of the certificate, with the URI spiffe://DOMAIN/node/SITE.NODE")
+	flags.StringVar(&f.tls.Key, "site-tls-key", "", "PEM `file` of that certificate's key")
 	flags.StringArrayVar(&c.Export.Read, "export-read", nil, "key `prefixes` that other sites may read, separated by commas; * is all")
 	flags.StringArrayVar(&c.Export.Write, "export-write", nil, "`prefixes` of keys, locks, elections and counters that they may change")
 	flags.StringArrayVar(&c.Export.Queues, "export-queues", nil, "`queues` that they may submit to")
@@ -65,8 +66,8 @@ func (a *app) gatewayConfig(f *gatewayFlags) (*site.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.TLS, err = (&connection{tlsCA: f.tlsCA, tlsCert: f.tlsCert, tlsKey: f.tlsKey}).tlsConfig(); err != nil {
-		return nil, errors.New(strings.ReplaceAll(err.Error(), "--tls-", "--site-tls-"))
+	if cfg.TLS, err = f.tls.Load(certfile.Paths{CA: "--site-tls-ca", Cert: "--site-tls-cert", Key: "--site-tls-key"}); err != nil {
+		return nil, err
 	}
 	return &cfg, nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,11 +15,11 @@ var defaultCluster = configtable.Lookup("cluster").Default
 
 // connection holds the flags that say which cluster to reach, and the credentials for it.
 type connection struct {
-	addrs                  []string
-	cluster                string
-	secret, secretFile     string
-	tlsCA, tlsCert, tlsKey string
-	pace                   paceFlag
+	addrs              []string
+	cluster            string
+	secret, secretFile string
+	tls                certfile.Paths
+	pace               paceFlag
 }
 
 func (c *connection) addFlags(root *cobra.Command) {
@@ -29,9 +28,9 @@ func (c *connection) addFlags(root *cobra.Command) {
 	addTextSetting(flags, &c.cluster, "cluster")
 	addTextSetting(flags, &c.secret, "secret")
 	addTextSetting(flags, &c.secretFile, "secret-file")
-	addTextSetting(flags, &c.tlsCA, "tls-ca")
-	addTextSetting(flags, &c.tlsCert, "tls-cert")
-	addTextSetting(flags, &c.tlsKey, "tls-key")
+	addTextSetting(flags, &c.tls.CA, "tls-ca")
+	addTextSetting(flags, &c.tls.Cert, "tls-cert")
+	addTextSetting(flags, &c.tls.Key, "tls-key")
 	pace := configtable.Lookup("pace")
 	flags.Var(&c.pace, pace.Flag, pace.Help)
 	fromEnv(flags, "addr", pace.Flag)
@@ -40,16 +39,11 @@ func (c *connection) addFlags(root *cobra.Command) {
 
 // config returns the settings that a command's node and an agent have in common.
 func (c *connection) config() (node.Config, error) {
-	tlsConfig, err := c.tlsConfig()
+	tlsConfig, err := c.tls.Load(certfile.Paths{CA: "--tls-ca", Cert: "--tls-cert", Key: "--tls-key"})
 	if err != nil {
 		return node.Config{}, withExit(exitUsage, err)
 	}
 	return node.Config{Cluster: c.cluster, Secret: c.secret, SecretFile: c.secretFile, TLS: tlsConfig, Pace: node.Pace(c.pace)}, nil
-}
-
-func (c *connection) tlsConfig() (*tls.Config, error) {
-	files := certfile.Paths{CA: c.tlsCA, Cert: c.tlsCert, Key: c.tlsKey}
-	return files.Load(certfile.Paths{CA: "--tls-ca", Cert: "--tls-cert", Key: "--tls-key"})
 }
 
 // paceFlag is the value of --pace.

@@ -9,11 +9,14 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // issueCertificates writes ca.pem, and NAME.pem and NAME.key for each name, as a Windows editor saves them.
@@ -55,4 +58,28 @@ func TestAClusterWithItsOwnAuthorityNeedsACertificate(t *testing.T) {
 	require.Contains(t, c.fails(t, exitRefused, as("n1", "status")...), "a certificate of its own")
 	require.Contains(t, c.fails(t, exitUsage, "status", "--tls-ca", "ca.pem"), "needed together")
 	require.Contains(t, c.ok(t, as("operator", "status")...), "healthy")
+}
+
+func TestAnAgentFollowsTheCertificatesOfItsNodeAndItsGateway(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	dir := t.TempDir()
+	issueCertificates(t, dir, "n1", "fra.n1")
+	files := func(flag, name string) []string {
+		return []string{flag + "-ca", filepath.Join(dir, "ca.pem"), flag + "-cert", filepath.Join(dir, name+".pem"), flag + "-key", filepath.Join(dir, name+".key")}
+	}
+	gateway := []string{"--http=127.0.0.1:0", "--site=fra", "--site-listen=127.0.0.1:0", "--site-secret=" + testSiteSecret}
+	agent := newCluster(t, 1, slices.Concat(gateway, files("--tls", "n1"), files("--site-tls", "fra.n1"))...).agents[0]
+	awaitFailed := func(value string) {
+		eventually(t, "clatter_reload_failed is "+value, func() bool {
+			_, metrics := fetch(t, "http://"+agent.HTTP+"/metrics", "")
+			return strings.Contains(metrics, `{file="node certificate"} `+value) && strings.Contains(metrics, `{file="gateway certificate"} `+value)
+		})
+	}
+	awaitFailed("0")
+	require.NoError(t, os.Truncate(filepath.Join(dir, "ca.pem"), 0))
+	awaitFailed("1")
+	agent.await(t, "--site-tls-ca: ")
+	issueCertificates(t, dir, "n1", "fra.n1")
+	awaitFailed("0")
 }
