@@ -89,7 +89,7 @@ func TestLocksOvertakeWrites(t *testing.T) {
 	for _, c := range []struct {
 		writer, locker string
 		size           int
-	}{{"leader", "follower", 256 << 10}, {"leader", "leader", 2 << 10}, {"client", "client", 256 << 10}} {
+	}{{"leader", "follower", 256 << 10}, {"leader", "leader", 2 << 10}, {"follower", "follower", 256 << 10}, {"client", "client", 256 << 10}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster, nodes := slowCluster(t)

@@ -104,3 +104,21 @@ func TestADeletedLatchIsCountedDownAgainWithTheSameOnceKeys(t *testing.T) {
 		}
 	})
 }
+
+func TestANodeWithoutASessionCanMakeRoomWhenSessionsAreFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 2)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.NoError(t, c.Node(0).Admin().SetLimit(ctx, node.LimitSessions, 100))
+		leaked, err := c.Node(0).Session(ctx, time.Hour)
+		for err == nil {
+			_, err = c.Node(0).Session(ctx, time.Hour)
+		}
+		require.ErrorIs(t, err, consensus.ErrOverloaded)
+
+		operator := c.Node(1).Admin()
+		require.NoError(t, operator.CloseSession(ctx, leaked.ID(), "leaked"))
+		require.NoError(t, operator.SetLimit(ctx, node.LimitSessions, 1000))
+	})
+}

@@ -84,6 +84,8 @@ func TestEveryFaultOfAConfigIsNamed(t *testing.T) {
 	require.True(t, ok)
 	require.NotEmpty(t, bad.Reason)
 
+	_, err = node.Start(t.Context(), node.Config{Voters: 2, SessionTTL: -time.Second})
+	require.ErrorContains(t, err, "config: SessionTTL:")
 	_, err = node.Start(t.Context(), node.Config{Cluster: "shop..eu"})
 	require.ErrorContains(t, err, "config: Cluster:")
 	_, err = node.Start(t.Context(), node.Config{Advertise: "[fe80::1%eth0]:7946", Secret: "0123456789abcdef", Expect: 3})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -250,6 +251,37 @@ func TestExpireAfterCountsFromWhenATaskIsDue(t *testing.T) {
 			require.Equal(t, 5*time.Second, time.Since(start).Round(time.Second))
 		})
 	}
+}
+
+// statsCounter counts the queries that list all schedules of a queue.
+type statsCounter struct {
+	Ledger
+	queries *atomic.Int32
+}
+
+func (l statsCounter) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	if q.Kind == command.QueryStats && q.N == 0 {
+		l.queries.Add(1)
+	}
+	return l.Ledger.Query(ctx, q)
+}
+
+// Otherwise the cost of a common tick would grow with the square of the number of schedules.
+func TestATickDoesNotReadTheOtherSchedules(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		finalizeForSchedules(w)
+		var q *Queue[string]
+		var queries atomic.Int32
+		for _, n := range nodes {
+			n.env.Ledger = statsCounter{n.env.Ledger, &queries}
+			q = runReport(t, n, "", Every(5*time.Second), RunAll)
+		}
+		pass(12 * time.Second)
+		queries.Store(0) // each node has read them once, because a registration is a change
+		pass(10 * time.Second)
+		require.Zero(t, queries.Load())
+		require.Equal(t, []string{"00:05", "00:10", "00:15", "00:20"}, ticks(t, q))
+	})
 }
 
 // withoutScheduleQuery answers as a voter of the first release does.

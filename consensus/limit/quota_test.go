@@ -146,3 +146,17 @@ func TestPeekRefundAndReset(t *testing.T) {
 		}
 	})
 }
+
+// Each version of the program is called so rarely that its limit is adopted again every time.
+func TestLimitsThatAreAdoptedInTurnAdmitNoMoreThanTheHigher(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, c *nodetest.Cluster) {
+		admitted := 0
+		for _, rate := range []float64{20, 10, 20} {
+			l := daily(rate)
+			l.Mode, l.OnMismatch = limit.Strict, limit.Adopt
+			admitted += greedy(t, c.Node(0).Limiter("sms", l), "ada")
+			time.Sleep(70 * time.Second)
+		}
+		require.Equal(t, 20, admitted)
+	})
+}

@@ -283,3 +283,22 @@ func TestBadNamesAreRefusedBeforeAnythingIsSent(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrInvalid, "%q", name)
 	}
 }
+
+func TestAHoldOutlivesTheContextOfItsLockAndIsNamedToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := nodetest.Single(t).Mutex("m")
+		ctx, cancel := context.WithCancel(t.Context())
+		h, err := m.Lock(ctx)
+		cancel()
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.True(t, h.Valid())
+		require.NoError(t, h.Context().Err())
+
+		_, err = m.TryLock(t.Context())
+		var locked *lock.LockedError
+		require.ErrorAs(t, err, &locked)
+		require.Equal(t, "m", locked.Lock)
+		require.Equal(t, h.Token(), locked.Holder.Token)
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -67,6 +68,19 @@ func (c client) grpc(method string, m proto.Message) string {
 	body := append(binary.BigEndian.AppendUint32([]byte{1}, uint32(len(message))), message...)
 	res := c.withHeader("Content-Type", "application/grpc", "Grpc-Encoding", "gzip").send(c.t.Context(), method, string(body)).Result()
 	return res.Header.Get("Grpc-Status") + res.Trailer.Get("Grpc-Status") + " " + res.Header.Get("Grpc-Message") + res.Trailer.Get("Grpc-Message")
+}
+
+// The test is not parallel, because it reads the allocations of the whole process.
+func TestARefusedJSONPayloadIsNotDecoded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, c := alone(t, api.Config{})
+		list := strings.Repeat("0,", 600_000)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		c.fails("invalid", "SubmitTask", `{"queue":"q","payload":[%s0]}`, list)
+		runtime.ReadMemStats(&after)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(40*len(list)))
+	})
 }
 
 func TestElementsAreCountedBeforeTheyAreDecoded(t *testing.T) {

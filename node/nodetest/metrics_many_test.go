@@ -70,3 +70,19 @@ func TestMetricsCoverEveryQueueAndNoCounterDecreases(t *testing.T) {
 		require.EqualValues(t, 134, scrape(failed))
 	})
 }
+
+func TestAVacantElectionShowsAmongMoreThanAReportLists(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.New(t, 1).Node(0)
+		for i := range 128 {
+			leader, err := n.Election(fmt.Sprintf("shard/%03d", i)).Campaign(t.Context(), nil)
+			require.NoError(t, err)
+			if i == 0 {
+				require.NoError(t, leader.Resign(t.Context()))
+			}
+		}
+		time.Sleep(10 * time.Second)
+		require.InDelta(t, 10, metricOf(t, n, `election_vacant_seconds{class="shard"}`), 3)
+	})
+}

@@ -41,6 +41,7 @@ func TestAbortDuringAStepUndoesThatStepFirst(t *testing.T) {
 			close(release)
 			run := wait(t, s, "o1")
 			require.Equal(t, strings.Fields(calls), sc.calls())
+			require.Equal(t, strings.ReplaceAll(calls, " ", ""), run.State, "the Undo sees what its Do has stored")
 			require.Equal(t, saga.Undone, run.Status)
 			require.Equal(t, "aborted: customer cancelled", run.Err)
 			require.NoError(t, s.Abort(t.Context(), "o1", ""))

@@ -36,6 +36,20 @@ func TestACallThatCannotTurnBackIsRetriedBeyondItsAttempts(t *testing.T) {
 	}
 }
 
+func TestByDefaultAnUndoOutlastsAShortOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		back := time.Now().Add(time.Minute)
+		call := func(context.Context, saga.Call, *string) error {
+			if time.Now().Before(back) {
+				return errDown
+			}
+			return nil
+		}
+		s := serve(t, n, saga.Step[string]{Name: "a", Do: call, Undo: call})
+		require.Equal(t, saga.Undone, execute(t, s, "o1", "").Status)
+	})
+}
+
 func TestAStepCanSnoozeSetItsPauseAndGiveUpLikeAHandler(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *node.Node) {
 		results := []error{workqueue.Snooze(70 * time.Second), fmt.Errorf("pending: %w", workqueue.Snooze(2*time.Second)), workqueue.RetryAfter(8*time.Second, errDown), workqueue.Dead(errDown)}

@@ -244,8 +244,8 @@ func TestAnOrderlyStopRepeatsNoStep(t *testing.T) {
 					require.NoError(t, c.Node(0).Leave(t.Context()))
 				} else {
 					stop()
-					require.Equal(t, []string{"a"}, first.calls())
 				}
+				require.Equal(t, []string{"a"}, first.calls(), "a worker that stops begins no further step")
 				require.Equal(t, "abc", wait(t, successor, "o1").State)
 				require.Equal(t, []string{"a", "b", "c"}, append(first.calls(), second.calls()...))
 			})
