@@ -6,18 +6,27 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
+	"strings"
 )
 
 // Build compiles a main package into dir, and returns the path of the program. pkg is its directory
-// in the repository, such as "examples/fleet". The working directory must be in the repository, in a
-// module that can build the package.
+// in the repository, such as "examples/fleet". It is built in the main module, also for a test in a
+// nested one, whose go.sum may lack its dependencies.
 func Build(dir, pkg string) (string, error) {
-	program := filepath.Join(dir, path.Base(pkg))
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/clatter-go/clatter").Output()
+	if err != nil {
+		return "", fmt.Errorf("build %s: find the main module: %w; run the test inside the repository", pkg, err)
+	}
+	program, err := filepath.Abs(filepath.Join(dir, path.Base(pkg)))
+	if err != nil {
+		return "", err
+	}
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
 	// Linking is faster without debug information, which stack traces do not need.
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "github.com/clatter-go/clatter/"+pkg)
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./"+pkg)
+	cmd.Dir = strings.TrimSpace(string(root))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", pkg, err, out)
 	}
