@@ -3,6 +3,7 @@
 package upgradetest
 
 import (
+	"encoding/json"
 	"fmt"
 	"log"
 	"os"
@@ -10,113 +11,146 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// release is a released commit, and the agent that is built from it.
-type release struct {
-	commit string
-	level  int
-	agent  string
+// build is the source of a release or of the checkout.
+type build struct {
+	name  string
+	level int
+	dir   string // it must not be written to
+	tag   string // selects the agent's files
+
+	mu       sync.Mutex
+	programs map[string]string // the paths of those that are compiled, by package
 }
 
-// releases has the release of each build level, from the first.
-var releases []*release
+var (
+	releases []*build // oldest first
+	checkout *build
+	binDir   string
+)
 
-func readReleases() error {
-	list, err := os.ReadFile("../../../.ci/releases.txt")
+func findBuilds() error {
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(string(list)) {
-		if !strings.HasPrefix(line, "#") {
-			releases = append(releases, &release{commit: strings.TrimSpace(line), level: version.First + len(releases)})
-		}
+	checkout = &build{name: "checkout", level: version.Newest, dir: root, programs: map[string]string{}}
+	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `. .ci/releases.sh; for commit in $(releases); do release_tree "$commit"; done`)
+	cmd.Dir, cmd.Stderr = root, os.Stderr
+	dirs, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("unpack the releases: %w", err)
+	}
+	for dir := range strings.SplitSeq(strings.TrimSpace(string(dirs)), "\n") {
+		level := version.First + len(releases)
+		releases = append(releases, &build{name: filepath.Base(dir)[:7], level: level, dir: dir, tag: fmt.Sprint("release", level), programs: map[string]string{}})
 	}
 	if len(releases) != version.Released {
 		return fmt.Errorf(".ci/releases.txt lists %d releases, but version.Released is %d", len(releases), version.Released)
 	}
-	return nil
-}
-
-// checkout is the path of the agent that is built from the work tree.
-var checkout string
-
-// buildRelease builds the agent in the source of commit $1 with the tag $2, and writes it to $3.
-const buildRelease = `
-	tree=$(cd ../../.. && . .ci/releases.sh && release_tree "$1")
-	mkdir "$3.src"
-	cp agent/*.go "$tree/go.sum" "$3.src"
-	cd "$3.src"
-	module=github.com/clatter-go/clatter
-	go mod init $module/agent # a path that may import the internal packages
-	go mod edit -require $module@v0.0.0 -replace "$module=$tree"
-	go build -mod=mod -buildvcs=false -ldflags=-w -tags "$2" -o "$3" .
-`
-
-func buildAgents(dir string) error {
-	if err := readReleases(); err != nil {
-		return err
-	}
-	checkout = filepath.Join(dir, "checkout")
-	builds := []*exec.Cmd{exec.Command("go", "build", "-ldflags=-w", "-o", checkout, "./agent")}
-	for _, r := range releases {
-		tag := fmt.Sprint("release", r.level)
-		r.agent = filepath.Join(dir, tag)
-		builds = append(builds, exec.Command("bash", "-euo", "pipefail", "-c", buildRelease, "build", r.commit, tag, r.agent))
-	}
-	for _, build := range builds {
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build the agents: %w\n%s", err, out)
-		}
-	}
-	return nil
+	return os.Setenv("GOWORK", "off")
 }
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "upgradetest")
+	err := findBuilds()
+	if err == nil {
+		binDir, err = os.MkdirTemp("", "upgradetest")
+	}
 	if err != nil {
 		log.Fatal(err)
 	}
-	code := 1
-	if err := buildAgents(dir); err != nil {
-		log.Print(err)
-	} else {
-		code = m.Run()
-	}
-	if err := os.RemoveAll(dir); err != nil {
+	m.Run()
+	if err := os.RemoveAll(binDir); err != nil {
 		log.Print(err)
 	}
-	os.Exit(code)
 }
 
-// eachRelease runs a test once for each release, in parallel.
-func eachRelease(t *testing.T, test func(*testing.T, *release)) {
+func newest() *build { return releases[len(releases)-1] }
+
+// slow marks a parallel test that does not run on every change.
+func slow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("skipped with -short")
+	}
 	t.Parallel()
+}
+
+// eachRelease runs a test for each release in parallel, or with -short for the newest only.
+func eachRelease(t *testing.T, test func(*testing.T, *build)) {
 	for _, r := range releases {
-		t.Run(r.commit[:7], func(t *testing.T) {
-			t.Parallel()
-			test(t, r)
-		})
+		if r == newest() || !testing.Short() {
+			t.Run(r.name, func(t *testing.T) {
+				t.Parallel()
+				test(t, r)
+			})
+		}
 	}
 }
 
-// start starts a cluster of the release, at the release's own cluster version.
-func (r *release) start(t *testing.T, size int) []*process {
-	all := startCluster(t, slices.Repeat([]string{r.agent}, size))
-	if r.level > version.First {
-		all[0].must("finalize")
-		awaitVersion(t, all, r.level)
+// run returns the standard output of a command that must succeed.
+func run(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command(name, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, "%v\n%s%s", cmd, out, &stderr)
+	return string(out)
+}
+
+// program compiles a main package of one of the build's modules, once. The sources, which are glob
+// patterns in this directory, are added to the package. They can then import the build's internal packages.
+func (b *build) program(t *testing.T, module, pkg string, sources ...string) string {
+	t.Helper()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if path, ok := b.programs[pkg]; ok {
+		return path
+	}
+	overlay := struct{ Replace map[string]string }{map[string]string{}}
+	for _, pattern := range sources {
+		files, err := filepath.Glob(pattern)
+		require.NoError(t, err)
+		for _, file := range files {
+			overlay.Replace[filepath.Join(b.dir, module, pkg, filepath.Base(file))] = filepath.Join(checkout.dir, "internal/test/upgradetest", file)
+		}
+	}
+	text, err := json.Marshal(overlay)
+	require.NoError(t, err)
+	path := filepath.Join(binDir, filepath.Base(pkg)+"-"+b.name)
+	require.NoError(t, os.WriteFile(path+".json", text, 0o600))
+	// Unlike go build, go run keeps executables in the build cache, so a release is linked only once.
+	run(t, "go", "-C", filepath.Join(b.dir, module), "run", "-overlay", path+".json", "-tags", b.tag, "-exec", "cp", "./"+pkg, path)
+	b.programs[pkg] = path
+	return path
+}
+
+func (b *build) agent(t *testing.T) string {
+	t.Helper()
+	return b.program(t, ".", "internal/test/upgradetest/agent", "agent/*.go", "testdata/sqlite.go")
+}
+
+// start starts a cluster of the build, at the build's own cluster version.
+func (b *build) start(t *testing.T, size int, flags ...string) []*process {
+	all := startCluster(t, slices.Repeat([]*build{b}, size), flags...)
+	if b.level > version.First {
+		eventually(t, "the finalization", func() bool { return all[0].fails("finalize") == nil })
+		awaitVersion(t, all, b.level)
 	}
 	return all
 }
 
 // refusal is part of the error with which the release refuses data of the checkout's version.
-func (r *release) refusal() string {
-	if r.level == version.First {
+func (b *build) refusal() string {
+	if b.level == version.First {
 		return fmt.Sprintf("of version %d, and this program knows 1", version.Newest)
 	}
-	return fmt.Sprintf("cluster version %d is newer than this build, which supports up to version %d", version.Newest, r.level)
+	return fmt.Sprintf("cluster version %d is newer than this build, which supports up to version %d", version.Newest, b.level)
 }

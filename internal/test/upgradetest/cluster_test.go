@@ -3,76 +3,30 @@
 package upgradetest
 
 import (
-	"bufio"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
-// process is one node, over all its restarts.
-type process struct {
-	t        *testing.T
-	name     string
-	dir, log string
-	args     []string
-
-	cmd *exec.Cmd // nil while it is down
-	in  io.WriteCloser
-	out *bufio.Scanner
-}
-
-var portsTaken atomic.Int32
-
-// freeAddr returns a loopback address below the ephemeral ports, so that it stays free while its
-// node restarts.
-func freeAddr(t *testing.T) string {
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 10000+(os.Getpid()*211+int(portsTaken.Add(1)))%20000)
-		if conn, err := net.ListenPacket("udp", addr); err == nil {
-			require.NoError(t, conn.Close())
-			return addr
+// startCluster starts one node of each build and waits until all are ready. The first three bootstrap it.
+func startCluster(t *testing.T, builds []*build, flags ...string) (all []*process) {
+	addrs, expect := proc.FreeAddrs(t, len(builds)), min(3, len(builds))
+	flags = append([]string{"-join", strings.Join(addrs[:expect], " ")}, flags...)
+	for i, b := range builds {
+		p := newNode(t, i, addrs[i], flags)
+		if i < expect {
+			p.args = append(p.args, "-expect", strconv.Itoa(expect))
 		}
-	}
-	t.Fatal("no free port")
-	return ""
-}
-
-// startCluster starts one node of each build and waits until all are ready. The first three vote.
-func startCluster(t *testing.T, builds []string, flags ...string) []*process {
-	root, founders := t.TempDir(), min(3, len(builds))
-	var addrs []string
-	for range builds {
-		addrs = append(addrs, freeAddr(t))
-	}
-	var all []*process
-	for i, build := range builds {
-		name := fmt.Sprint("n", i)
-		p := &process{t: t, name: name, dir: filepath.Join(root, name), log: filepath.Join(root, name+".log")}
-		p.args = append([]string{"-name", name, "-dir", p.dir, "-listen", addrs[i], "-join", strings.Join(addrs[:founders], " ")}, flags...)
-		if i < founders {
-			p.args = append(p.args, "-expect", fmt.Sprint(founders))
-		}
-		t.Cleanup(func() {
-			p.kill()
-			if t.Failed() {
-				t.Logf("log of %s:\n%s", name, p.logged())
-			}
-		})
-		require.NoError(t, p.start(build))
+		require.NoError(t, p.start(b))
 		all = append(all, p)
 	}
 	for _, p := range all {
@@ -81,90 +35,51 @@ func startCluster(t *testing.T, builds []string, flags ...string) []*process {
 	return all
 }
 
-// start returns the error of node.Start.
-func (p *process) start(build string, flags ...string) error {
-	logFile, err := os.OpenFile(p.log, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	require.NoError(p.t, err)
-	defer func() { require.NoError(p.t, logFile.Close()) }()
-	cmd := exec.Command(build, append(flags, p.args...)...)
-	cmd.Stderr = logFile
-	p.in, err = cmd.StdinPipe()
-	require.NoError(p.t, err)
-	out, err := cmd.StdoutPipe()
-	require.NoError(p.t, err)
-	require.NoError(p.t, cmd.Start())
-	p.cmd, p.out = cmd, bufio.NewScanner(out)
-	if _, err = p.read(); err != nil {
+func newNode(t *testing.T, index int, addr string, flags []string) *process {
+	name := fmt.Sprint("n", index)
+	dir := filepath.Join(t.TempDir(), name)
+	return &process{t: t, name: name, index: index, dir: dir, args: append([]string{"-name", name, "-dir", dir, "-listen", addr}, flags...)}
+}
+
+// join starts a further node with the cluster's flags, and waits until it is ready.
+func join(t *testing.T, all []*process, b *build) *process {
+	args := all[0].args
+	p := newNode(t, len(all), proc.FreeAddrs(t, 1)[0], args[slices.Index(args, "-join"):slices.Index(args, "-expect")])
+	require.NoError(t, p.start(b))
+	p.must("ready")
+	return p
+}
+
+func killAll(all []*process) {
+	for _, p := range all {
 		p.kill()
 	}
-	return err
 }
 
-// restart kills the node if it runs, starts it again and waits until it is ready.
-func (p *process) restart(build string, flags ...string) {
-	p.t.Helper()
-	p.kill()
-	require.NoError(p.t, p.start(build, flags...))
-	p.must("ready")
-}
-
-func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // it may have exited already
-		_ = p.cmd.Wait()         // reports the signal
-		p.cmd = nil
+// restartAll kills all nodes, starts them with the checkout and waits until they are ready.
+func restartAll(t *testing.T, all []*process) {
+	killAll(all)
+	for _, p := range all {
+		require.NoError(t, p.start(checkout))
+	}
+	for _, p := range all {
+		p.must("ready")
 	}
 }
 
-func (p *process) leave() {
-	p.t.Helper()
-	require.NoError(p.t, p.in.Close())
-	require.False(p.t, p.out.Scan(), "%s: %s", p.name, p.out.Text())
-	require.NoError(p.t, p.cmd.Wait())
-	p.cmd = nil
-}
-
-var errExited = errors.New("the process has exited")
-
-func (p *process) read() (string, error) {
-	if !p.out.Scan() {
-		return "", errExited
+// reopen hands a stopped cluster to a subtest, and starts it with the checkout.
+func reopen(t *testing.T, all []*process) []*process {
+	for _, p := range all {
+		p.t = t
 	}
-	if value, ok := strings.CutPrefix(p.out.Text(), "ok "); ok {
-		return value, nil
-	}
-	return "", errors.New(p.out.Text())
+	restartAll(t, all)
+	return all
 }
 
-func (p *process) ask(command string) (string, error) {
-	if _, err := fmt.Fprintln(p.in, command); err != nil {
-		return "", errExited
-	}
-	return p.read()
-}
-
-func (p *process) must(command string) string {
-	p.t.Helper()
-	value, err := p.ask(command)
-	require.NoError(p.t, err, "%s: %s", p.name, command)
-	return value
-}
-
-func (p *process) fails(command string) error {
-	_, err := p.ask(command)
-	return err
-}
-
-func (p *process) status() (s node.Status) {
-	p.t.Helper()
-	require.NoError(p.t, json.Unmarshal([]byte(p.must("status")), &s))
-	return s
-}
-
-func (p *process) logged() string {
-	b, err := os.ReadFile(p.log)
-	require.NoError(p.t, err)
-	return string(b)
+func readFile(t *testing.T, path string) []byte {
+	b, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return b
 }
 
 // eventually polls on the test's goroutine, so cond may fail the test.

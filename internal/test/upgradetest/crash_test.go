@@ -16,10 +16,11 @@ import (
 // an operator rolled back at that moment. That may cost availability, but never data: once they
 // run the checkout again, the cluster has every acknowledged write and finalizes.
 func TestACrashAndARollbackAtEachStepOfFinalizationLoseNothing(t *testing.T) {
+	slow(t)
 	eachRelease(t, crashAtEachStep)
 }
 
-func crashAtEachStep(t *testing.T, r *release) {
+func crashAtEachStep(t *testing.T, r *build) {
 	victims := map[string][]int{"leader": {0}, "follower": {1}, "all": {0, 1, 2}}
 	for _, step := range []string{"before-append", "after-append", "after-apply", "before-snapshot", "after-snapshot"} {
 		for who, which := range victims {
@@ -31,12 +32,10 @@ func crashAtEachStep(t *testing.T, r *release) {
 	}
 }
 
-func crashAndRollBack(t *testing.T, r *release, step string, victims []int) {
+func crashAndRollBack(t *testing.T, r *build, step string, victims []int) {
 	all := r.start(t, 3)
 	all[0].must("add c")
-	for _, p := range all {
-		p.kill()
-	}
+	killAll(all)
 	for i, p := range all {
 		var flags []string
 		if slices.Contains(victims, i) {
@@ -62,7 +61,7 @@ func crashAndRollBack(t *testing.T, r *release, step string, victims []int) {
 	}
 
 	for _, i := range victims {
-		if err := all[i].start(r.agent); err != nil {
+		if err := all[i].start(r); err != nil {
 			require.ErrorContains(t, err, r.refusal())
 		}
 	}
@@ -73,7 +72,7 @@ func crashAndRollBack(t *testing.T, r *release, step string, victims []int) {
 		require.Equal(t, "3", all[2].must("add c"), "no node has the entry, so the rollback works")
 	default:
 		for _, p := range all {
-			if p.cmd != nil {
+			if !p.current().Exited() {
 				_ = p.fails("ready 1s") // gives the release time to elect a leader and to meet the entry
 			}
 		}

@@ -1,7 +1,8 @@
-// Package upgradetest tests upgrades, rollbacks and finalization against a real build of each
-// release, which it takes from the git history:
+// Package upgradetest checks the checkout against each release, whose source it takes from the git history:
 //
-//	go test -tags upgrade ./internal/test/upgradetest
+//	.ci/upgrade-check -short   the newest release, without the slow tests; for every change
+//	.ci/upgrade-check          everything
 //
 // Each node is a process of the program in the agent directory, on loopback and real files.
+// docs/testing.md lists the checks, and says how to add a release or a stored feature.
 package upgradetest

@@ -10,8 +10,8 @@ import (
 )
 
 func TestSagaRunsSurviveWorkersOfBothBuilds(t *testing.T) {
-	t.Parallel()
-	all := startCluster(t, []string{releases[1].agent, releases[1].agent, checkout})
+	slow(t)
+	all := startCluster(t, []*build{releases[1], releases[1], checkout})
 	old, oldWorker, current := all[0], all[1], all[2]
 	current.must("saga start:signaled")
 	current.must("saga signal:signaled")

@@ -3,7 +3,6 @@
 package upgradetest
 
 import (
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -26,13 +25,11 @@ const (
 	enoughTasks = 5000
 )
 
-func third() *release { return releases[version.Third-version.First] }
+func third() *build { return releases[version.Third-version.First] }
 
 // startThird starts a cluster of the third release with a schedule and a backlog.
 func startThird(t *testing.T, size, tasks int, flags ...string) []*process {
-	all := startCluster(t, slices.Repeat([]string{third().agent}, size), flags...)
-	all[0].must("finalize")
-	awaitVersion(t, all, version.Third)
+	all := third().start(t, size, flags...)
 	if size > 3 {
 		eventually(t, "a standby", func() bool {
 			return slices.ContainsFunc(all[3:], func(p *process) bool { return p.status().Applied > 0 })
@@ -43,13 +40,6 @@ func startThird(t *testing.T, size, tasks int, flags ...string) []*process {
 	}
 	all[0].must("submit " + strconv.Itoa(tasks))
 	return all
-}
-
-func (p *process) number(command string) int {
-	p.t.Helper()
-	n, err := strconv.Atoi(p.must(command))
-	require.NoError(p.t, err)
-	return n
 }
 
 // contents counts what a cluster stores. The agent checks that tasks and ticks have no gap or repeat.
@@ -96,50 +86,37 @@ func nextToUpgrade(old []*process) *process {
 	return slices.MinFunc(old, func(a, b *process) int { return rank(a) - rank(b) })
 }
 
-// rollOffThird upgrades every node under load, and returns the number of rounds that the load has made.
+// rollOffThird upgrades every node under load, and returns how often the load has incremented the counter "rounds".
 func rollOffThird(t *testing.T, all []*process) (rounds int) {
+	journal := writeFile(t, "journal", "")
 	for _, p := range all {
-		p.must("load")
+		p.must("load", journal, "100ms")
 	}
 	for old := slices.Clone(all); len(old) > 0; {
 		p := nextToUpgrade(old)
 		old = slices.DeleteFunc(old, func(other *process) bool { return other == p })
-		rounds += p.number("rest") // fails if any call has failed
+		rounds += p.number("stop-load") // fails if any call has failed
 		p.leave()
 		p.restart(checkout)
 		p.must("schedule")
-		p.must("load")
+		p.must("load", journal, "100ms")
 	}
 	for _, p := range all {
-		rounds += p.number("rest")
+		rounds += p.number("stop-load")
 		require.NotContains(t, p.logged(), unreadable, p.name)
 	}
 	return rounds
 }
 
-// restartAll kills all nodes, starts them with the checkout and waits until they are ready.
-func restartAll(t *testing.T, all []*process) {
-	for _, p := range all {
-		p.kill()
-	}
-	for _, p := range all {
-		require.NoError(t, p.start(checkout))
-	}
-	for _, p := range all {
-		p.must("ready")
-	}
-}
-
 // restored returns a node of a new cluster that has restored the backup.
 func restored(t *testing.T, backup string) *process {
-	p := startCluster(t, []string{checkout})[0]
-	p.must("finalize")
+	p := checkout.start(t, 1)[0]
 	p.must("restore " + backup)
 	return p
 }
 
 func TestALargeClusterOfTheThirdReleaseIsUpgradedRestartedAndRestored(t *testing.T) {
-	t.Parallel()
+	slow(t)
 	const tasks = 100_000
 	before, after := filepath.Join(t.TempDir(), "before"), filepath.Join(t.TempDir(), "after")
 	all := startThird(t, 5, tasks, "-standbys", "1")
@@ -164,20 +141,17 @@ func TestALargeClusterOfTheThirdReleaseIsUpgradedRestartedAndRestored(t *testing
 	all[0].must("restore " + before)
 	all[1].requireContents(old)
 	requireAgreement(t, replicas(all))
-	for _, p := range all {
-		p.kill()
-	}
+	killAll(all)
 
 	p := restored(t, after)
 	p.requireContents(current)
 	p.must("schedule")
 	eventually(t, "further ticks", func() bool { return p.number("ticks") > current.ticks })
 	require.Equal(t, tasks, p.number("drain"))
-	t.Logf("%d rounds of a lock, a write and a task, with no failed call", rounds)
 }
 
 func TestAThirdReleaseClusterWithoutDisksIsUpgradedUnderLoad(t *testing.T) {
-	t.Parallel()
+	slow(t)
 	all := startThird(t, 4, enoughTasks, "-dir", "")
 	for range 3 {
 		all[0].must("bulk") // so that the log is compacted, and each restarted node needs a snapshot
@@ -187,7 +161,7 @@ func TestAThirdReleaseClusterWithoutDisksIsUpgradedUnderLoad(t *testing.T) {
 }
 
 func TestDirectoriesThatTheThirdReleaseCannotReadOpenWhole(t *testing.T) {
-	t.Parallel()
+	slow(t)
 	all := startThird(t, 3, enoughTasks)
 	all[0].must("add rounds")
 	snapshot(t, all...)
@@ -195,13 +169,11 @@ func TestDirectoriesThatTheThirdReleaseCannotReadOpenWhole(t *testing.T) {
 	for _, p := range all {
 		p.kill()
 		stored := p.stored()
-		require.ErrorContains(t, p.start(third().agent), unreadable)
+		require.ErrorContains(t, p.start(third()), unreadable)
 		require.Equal(t, stored, p.stored())
 	}
 
-	recovered := filepath.Join(t.TempDir(), "recovered")
-	out, err := exec.Command(checkout, "-dir", all[0].dir, "-recover-to", recovered).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	recovered, _ := recoverBest(t, checkout, all)
 	restored(t, recovered).requireContents(want)
 
 	restartAll(t, all)
@@ -210,13 +182,13 @@ func TestDirectoriesThatTheThirdReleaseCannotReadOpenWhole(t *testing.T) {
 }
 
 func TestAThirdReleaseNodeThatFailedOnASentSnapshotRecoversByAnUpgrade(t *testing.T) {
-	t.Parallel()
+	slow(t)
 	all := startThird(t, 4, enoughTasks)
 	snapshot(t, all...)
 	standby := all[3]
 	standby.kill()
 	standby.args = append(standby.args, "-dir", t.TempDir()) // its disk is replaced
-	require.NoError(t, standby.start(third().agent))
+	require.NoError(t, standby.start(third()))
 	eventually(t, "the end of the replica", func() bool {
 		err := standby.fails("status")
 		return err != nil && strings.Contains(err.Error(), unreadable)
@@ -231,7 +203,7 @@ func TestAThirdReleaseNodeThatFailedOnASentSnapshotRecoversByAnUpgrade(t *testin
 }
 
 func TestAThirdReleaseClusterThatWasScaledToZeroReturnsFromItsStore(t *testing.T) {
-	t.Parallel()
+	slow(t)
 	all := startThird(t, 3, enoughTasks, "-dir", "", "-backup-dir", t.TempDir())
 	all[0].must("add rounds")
 	want := all[0].contents()
@@ -240,7 +212,7 @@ func TestAThirdReleaseClusterThatWasScaledToZeroReturnsFromItsStore(t *testing.T
 	}
 
 	for _, p := range all {
-		require.NoError(t, p.start(third().agent))
+		require.NoError(t, p.start(third()))
 	}
 	eventually(t, "the release's refusal", func() bool {
 		return slices.ContainsFunc(all, func(p *process) bool { return strings.Contains(p.logged(), unreadable) })
@@ -253,7 +225,7 @@ func TestAThirdReleaseClusterThatWasScaledToZeroReturnsFromItsStore(t *testing.T
 
 // Apply decodes a backup, so replicas of both builds must agree on whether it can be read.
 func TestARestoreDuringAnUpgradeFromTheThirdReleaseKeepsTheReplicasEqual(t *testing.T) {
-	t.Parallel()
+	slow(t)
 	backup := filepath.Join(t.TempDir(), "backup")
 	all := startThird(t, 3, enoughTasks)
 	all[0].must("backup " + backup)

@@ -15,9 +15,9 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-func setBackupDir(cfg *node.Config, dir string) {
+func setBackupStore(cfg *node.Config, dir, keyFile string) {
 	if dir != "" {
-		cfg.Backups.Store = backup.Dir(dir)
+		cfg.Backups.Store, cfg.Backups.KeyFile = backup.Dir(dir), keyFile
 	}
 }
 

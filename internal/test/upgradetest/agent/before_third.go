@@ -11,9 +11,11 @@ import (
 
 // The first two releases have neither a backup store nor the calls that these commands use.
 
-func fillThird(context.Context, *node.Node) error { return nil }
+func schema() []byte { return nil }
 
-func setBackupDir(*node.Config, string) {}
+func describeSettings() []string { return nil }
+
+func setBackupStore(*node.Config, string, string) {}
 
 func backlogCommand(_ context.Context, _ *node.Node, command, _ string) (string, error) {
 	return "", fmt.Errorf("unknown command %q", command)

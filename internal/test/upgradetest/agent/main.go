@@ -1,38 +1,30 @@
 // Command agent is one node of the upgrade tests. It is built against the checkout, and against each
-// release with a tag such as "release1". It reads one command per line from standard input and
-// answers each with one line: "ok" and a JSON value, or "error" and a text. At the end of its
-// input it leaves the cluster.
+// release with a tag such as "release1". It runs the commands on its standard input, and
+// leaves the cluster when that ends.
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"log/slog"
+	"net/http/httptest"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node"
 )
 
-// patience bounds each call. It is generous because the machine may be busy.
-const patience = time.Minute
-
 // snapshotEvery is the number of log entries between snapshots.
 const snapshotEvery = 200
 
-func main() {
-	if err := run(); err != nil {
-		fmt.Println("error", err)
-		os.Exit(1)
-	}
-}
+func main() { exitOnError(run()) }
 
 func run() error {
 	cfg := node.Config{Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))}
@@ -40,24 +32,33 @@ func run() error {
 	flag.StringVar(&cfg.Dir, "dir", "", "data directory")
 	flag.StringVar(&cfg.Listen, "listen", "", "loopback address")
 	flag.IntVar(&cfg.Expect, "expect", 0, "nodes that bootstrap the cluster")
+	flag.StringVar(&cfg.SecretFile, "secret-file", "", "Config.SecretFile")
+	flag.IntVar(&cfg.Voters, "voters", 0, "Config.Voters")
 	flag.IntVar(&cfg.Standbys, "standbys", 0, "Config.Standbys")
 	backupDir := flag.String("backup-dir", "", "backup store; ignored by the first two releases")
+	backupKey := flag.String("backup-key-file", "", "key that encrypts the backup store")
+	rare := flag.Bool("rare-snapshots", false, "take a snapshot only after 8 MiB of log")
 	join := flag.String("join", "", "seeds, separated by spaces")
 	wait := flag.Duration("finalize-after", -1, "Config.FinalizeAfter; ignored by the first release")
 	crashAt := flag.String("crash-at", "", "step of a finalization at which the process kills itself")
-	recoverTo := flag.String("recover-to", "", "write a backup of the directory to this file, and exit")
+	recoverTo := flag.String("recover-to", "", "write a backup of the directory to this file, print its term and index, and exit")
 	flag.Parse()
 	if *recoverTo != "" {
 		var backup bytes.Buffer
-		if _, err := node.Recover(context.Background(), cfg.Dir, &backup); err != nil {
+		r, err := node.Recover(context.Background(), cfg.Dir, &backup)
+		if err != nil {
 			return err
 		}
+		fmt.Println(r.Term, r.Index)
 		return os.WriteFile(*recoverTo, backup.Bytes(), 0o600)
 	}
 	cfg.Join = strings.Fields(*join)
 	setFinalizeAfter(&cfg, *wait)
-	setBackupDir(&cfg, *backupDir)
+	setBackupStore(&cfg, *backupDir, *backupKey)
 	env := seam.Env{Retain: seam.Retention{Entries: snapshotEvery, Snapshot: 1 << 20, Trail: 16 << 10, Keep: 1 << 20}}
+	if *rare {
+		env.Retain.Entries, env.Retain.Snapshot, env.Retain.Keep = 1<<30, 8<<20, 8<<20
+	}
 	if *crashAt != "" {
 		env.FS = newCrashingFS(*crashAt)
 	}
@@ -68,16 +69,10 @@ func run() error {
 	if *crashAt == afterApply {
 		go crashOnceFinalized(n)
 	}
-	fmt.Println("ok null")
-
 	a := &agent{node: n}
-	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
-		command, arg, _ := strings.Cut(in.Text(), " ")
-		if answer, err := a.answer(command, arg); err != nil {
-			fmt.Println("error", strings.ReplaceAll(err.Error(), "\n", " "))
-		} else {
-			fmt.Println("ok", answer)
-		}
+	serve(a.answer)
+	if a.load != nil {
+		a.load.stop()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -90,21 +85,20 @@ type agent struct {
 }
 
 // answer runs one command and returns its result as JSON.
-func (a *agent) answer(command, arg string) (string, error) {
-	limit := patience
-	if d, err := time.ParseDuration(arg); err == nil {
-		limit = d
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	n := a.node
+func (a *agent) answer(ctx context.Context, command string, args []string) (string, error) {
+	n, arg := a.node, args[0]
 	switch command {
 	case "ready":
 		return "null", n.Ready(ctx)
 	case "status":
 		return status(ctx, n)
+	case "close":
+		return "null", n.Close()
 	case "lead":
-		return "null", n.Admin().Transfer(ctx, n.Name())
+		eventually("the leadership", func() bool {
+			return n.Admin().Promote(ctx, n.Name()) == nil && n.Admin().Transfer(ctx, n.Name()) == nil
+		})
+		return "null", nil
 	case "finalize":
 		return "null", finalize(ctx, n)
 	case "add":
@@ -119,11 +113,16 @@ func (a *agent) answer(command, arg string) (string, error) {
 		}
 		return "null", nil
 	case "bulk":
-		return "null", writeBulk(ctx, n)
+		writeBulk(ctx, n)
+		return "null", nil
 	case "saga":
 		return sagaCommand(ctx, n, arg)
-	case "fill":
-		return "null", fill(ctx, n)
+	case "fill": // MANIFEST LEVEL [no-schedules]
+		fill(ctx, n, arg, must(strconv.Atoi(args[1])), !slices.Contains(args, "no-schedules"))
+		return "null", nil
+	case "verify": // MANIFEST [restored] [busy]
+		verify(ctx, n, arg, slices.Contains(args, "restored"), slices.Contains(args, "busy"))
+		return "null", nil
 	case "backup":
 		var backup bytes.Buffer
 		if err := n.Admin().Snapshot(ctx, &backup); err != nil {
@@ -136,25 +135,41 @@ func (a *agent) answer(command, arg string) (string, error) {
 			return "", err
 		}
 		return "null", n.Admin().Restore(ctx, bytes.NewReader(backup))
-	case "load":
-		a.load = startLoad(n)
+	case "load": // JOURNAL PAUSE
+		a.load = newLoad(n, arg)
+		a.load.start(must(time.ParseDuration(args[1])))
 		return "null", nil
-	case "rest":
-		return number(a.load.stop())
+	case "stop-load":
+		a.load.stop()
+		return number(a.load.added.Load(), nil)
+	case "audit": // JOURNAL [restored]
+		if a.load == nil {
+			a.load = newLoad(n, arg)
+		}
+		a.load.audit(ctx, slices.Contains(args, "restored"))
+		return "null", nil
+	case "record-hashes": // FILE BUILD
+		go recordHashes(n, openForAppend(arg), args[1])
+		return "null", nil
+	case "serve-http":
+		return marshal(httptest.NewServer(n.Handler()).URL)
+	case "reports":
+		return populatedReports()
+	case "schema":
+		return marshal(schema())
+	case "settings":
+		return marshal(describeSettings())
 	}
 	return backlogCommand(ctx, n, command, arg)
 }
 
 // writeBulk adds 1 MiB to the log and nothing to the state. Unlike a number of entries, a long log
 // causes a snapshot however recent the last one is.
-func writeBulk(ctx context.Context, n *node.Node) error {
-	store, value := n.KV("bulk/"), make([]byte, 64<<10)
+func writeBulk(ctx context.Context, n *node.Node) {
+	value := make([]byte, 64<<10)
 	for range 16 {
-		if _, err := store.Put(ctx, "key", value); err != nil {
-			return err
-		}
+		expectError("a put at a wrong revision", errorOf(n.KV("").Put(ctx, "bulk", value, kv.IfRev(1))), kv.ErrConflict)
 	}
-	return errorOf(store.Delete(ctx, "key"))
 }
 
 func number(n int64, err error) (string, error) { return strconv.FormatInt(n, 10), err }
@@ -167,6 +182,5 @@ func status(ctx context.Context, n *node.Node) (string, error) {
 	if s.Err != nil {
 		return "", s.Err
 	}
-	b, err := json.Marshal(s)
-	return string(b), err
+	return marshal(s)
 }

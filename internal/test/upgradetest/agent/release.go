@@ -20,8 +20,6 @@ func finalize(context.Context, *node.Node) error { return errors.ErrUnsupported 
 
 func crashOnceFinalized(*node.Node) {}
 
-func fillSecond(context.Context, *node.Node) error { return nil }
-
 func sagaCommand(context.Context, *node.Node, string) (string, error) {
 	return "", errors.ErrUnsupported
 }

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -16,69 +15,13 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-func TestUpgradeRollbackAndFinalizationUnderLoad(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r *release) { upgradeUnderLoad(t, r, r.start(t, 4), r.level) })
-}
-
-func TestAClusterThatHasHeldItsVersionSkipsOne(t *testing.T) {
-	t.Parallel()
-	r := releases[len(releases)-1]
-	upgradeUnderLoad(t, r, startCluster(t, []string{r.agent, r.agent, r.agent, r.agent}), version.First)
-}
-
-// upgradeUnderLoad upgrades four nodes of the release from the given cluster version.
-func upgradeUnderLoad(t *testing.T, r *release, all []*process, from int) {
-	eventually(t, "a standby", func() bool { return all[3].status().Applied > 0 })
-	rounds := 0
-	rest := func(p *process) {
-		n, err := strconv.Atoi(p.must("rest")) // fails if any call has failed
-		require.NoError(t, err)
-		rounds += n
-	}
-	// roll restarts every node with the build, by Leave and by kill -9 in turn.
-	roll := func(build string, order []int, flags ...string) {
-		for step, i := range order {
-			p := all[i]
-			if rest(p); step%2 == 0 {
-				p.leave()
-			}
-			p.restart(build, flags...)
-			p.must("load")
-			eventually(t, "a replica on "+p.name, func() bool { return p.status().Applied > 0 })
-			p.must("ready")
-		}
-	}
-	for _, p := range all {
-		p.must("load")
-	}
-
-	roll(checkout, []int{0, 1, 2, 3})
-	snapshot(t, all...) // the release must be able to read what the checkout has written
-	awaitVersion(t, all, from)
-	roll(r.agent, []int{2, 0, 3, 1})
-	roll(checkout, []int{3, 2, 1}, "-finalize-after", "1s")
-	require.ErrorContains(t, all[1].fails("finalize"),
-		fmt.Sprintf("version %d is required, but the cluster is at version %d: n0 has build level %d", version.Newest, from, r.level))
-	require.Equal(t, map[string]int{"n0": r.level, "n1": version.Newest, "n2": version.Newest, "n3": version.Newest}, all[1].status().BuildLevels)
-	roll(checkout, []int{0}, "-finalize-after", "1s")
-	awaitVersion(t, all, version.Newest)
-	snapshot(t, all[0])
-	roll(checkout, []int{0})
-
-	for _, p := range all {
-		rest(p)
-	}
-	require.Equal(t, strconv.Itoa(rounds), all[0].must("count rounds"))
-	requireAgreement(t, all)
-	t.Logf("%d rounds of a lock, a write and a task, with no failed call", rounds)
-}
-
 func TestAClusterBootstrappedWithAReleaseNodeStaysAtItsVersion(t *testing.T) {
+	slow(t)
 	eachRelease(t, bootstrapWithRelease)
 }
 
-func bootstrapWithRelease(t *testing.T, r *release) {
-	all := startCluster(t, []string{checkout, checkout, r.agent}, "-finalize-after", "1h")
+func bootstrapWithRelease(t *testing.T, r *build) {
+	all := startCluster(t, []*build{checkout, checkout, r}, "-finalize-after", "1h")
 	for _, leader := range []*process{all[2], all[0]} {
 		leader.must("lead")
 		require.ErrorContains(t, all[1].fails("finalize"), fmt.Sprint("n2 has build level ", r.level))
@@ -105,11 +48,12 @@ func (p *process) stored() map[string]string {
 }
 
 func TestTheReleaseIsRefusedAfterFinalizationAndItsDirectoryStaysIntact(t *testing.T) {
+	slow(t)
 	eachRelease(t, refuseRelease)
 }
 
-func refuseRelease(t *testing.T, r *release) {
-	all := startCluster(t, []string{checkout, checkout, checkout})
+func refuseRelease(t *testing.T, r *build) {
+	all := startCluster(t, []*build{checkout, checkout, checkout})
 	all[0].must("add c")
 	all[0].must("finalize")
 	awaitVersion(t, all, version.Newest)
@@ -119,7 +63,7 @@ func refuseRelease(t *testing.T, r *release) {
 	// Its log has the entry that raises the version.
 	late.leave()
 	before := late.stored()
-	require.NoError(t, late.start(r.agent))
+	require.NoError(t, late.start(r))
 	require.Error(t, late.fails("ready 3s"))
 	eventually(t, "the refusal in a log", func() bool {
 		return strings.Contains(all[0].logged()+all[1].logged(), fmt.Sprintf("refused_node=n2 build_level=%d cluster_version=%d", r.level, version.Newest))
@@ -133,7 +77,7 @@ func refuseRelease(t *testing.T, r *release) {
 	snapshot(t, late)
 	late.leave()
 	before = late.stored()
-	require.ErrorContains(t, late.start(r.agent), r.refusal())
+	require.ErrorContains(t, late.start(r), r.refusal())
 	require.Equal(t, before, late.stored())
 
 	late.restart(checkout)
@@ -143,10 +87,11 @@ func refuseRelease(t *testing.T, r *release) {
 }
 
 func TestABackupFromBeforeFinalizationIsTheWayBack(t *testing.T) {
+	slow(t)
 	eachRelease(t, restoreIntoRelease)
 }
 
-func restoreIntoRelease(t *testing.T, r *release) {
+func restoreIntoRelease(t *testing.T, r *build) {
 	before, after := filepath.Join(t.TempDir(), "before"), filepath.Join(t.TempDir(), "after")
 	upgraded := r.start(t, 1)[0]
 	upgraded.restart(checkout)

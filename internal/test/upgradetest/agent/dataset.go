@@ -1,0 +1,170 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+const (
+	soon = 6 * time.Second // a timer that fires after the build has changed
+	late = time.Hour       // a timer that does not fire during a test
+)
+
+// feature is one kind of stored data. Its functions use only the exported API.
+type feature struct {
+	name     string
+	since    int  // the first release that has it
+	until    int  // if set, the last release for which it is checked
+	schedule bool // it stores a schedule
+
+	fill func(*dataset) // stores the data
+	read func(*dataset) // reads it without a change, both after fill and before use; it may be nil
+	use  func(*dataset) // continues the stored work, which shows what no read can; it may be nil
+}
+
+func (f feature) String() string { return f.name }
+
+// The files of later releases append to features.
+var features = []feature{
+	{name: "keys", fill: fillKeys, read: readKeys, use: useKeys},
+	{name: "counters", fill: fillCounters, use: useCounters},
+	{name: "locks", fill: fillLocks, read: readLocks, use: useLocks},
+	{name: "session", fill: fillSession, read: readSession, use: useSession},
+	{name: "barriers", fill: fillBarriers, use: useBarriers},
+	{name: "limiter", fill: fillLimiter, use: useLimiter},
+	{name: "once", fill: fillOnce, use: useOnce},
+	{name: "tasks", fill: fillTasks, read: readTasks, use: useTasks},
+	{name: "timers", fill: fillTimers, use: useTimers},
+	{name: "paused queue", fill: fillPaused, use: usePaused},
+	{name: "custom schedule", until: 1, schedule: true, fill: fillCron, read: readCron, use: useCron},
+}
+
+// manifest is the file in which the build that fills a dataset describes it to the build that verifies it.
+type manifest struct {
+	Level     int // the dataset has the features of this release
+	Schedules bool
+	Notes     map[string]json.RawMessage
+}
+
+// dataset is some data of every feature, under a prefix. Verifying consumes it.
+type dataset struct {
+	*node.Node
+	ctx          context.Context
+	path, prefix string // the prefix is the base name of the manifest's path
+	filling      bool
+	restored     bool // from a backup, which has no sessions or history, and gives new revisions
+	busy         bool // later writes may have pushed it out of the history
+
+	mu sync.Mutex // guards Notes
+	manifest
+}
+
+func fill(ctx context.Context, n *node.Node, path string, level int, schedules bool) {
+	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
+	d.manifest = manifest{Level: level, Schedules: schedules, Notes: map[string]json.RawMessage{}}
+	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
+	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))
+}
+
+func verify(ctx context.Context, n *node.Node, path string, restored, busy bool) {
+	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path), restored: restored, busy: busy}
+	check(json.Unmarshal(must(os.ReadFile(path)), &d.manifest))
+	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.read, f.use} })
+}
+
+// run runs the steps of each feature that the dataset has.
+func (d *dataset) run(steps func(feature) []func(*dataset)) {
+	absent := func(f feature) bool {
+		return f.since > d.Level || f.until != 0 && f.until < d.Level || f.schedule && !d.Schedules
+	}
+	concurrently(slices.DeleteFunc(slices.Clone(features), absent), func(f feature) {
+		for _, step := range steps(f) {
+			if step != nil {
+				step(d)
+			}
+		}
+	})
+}
+
+func (d *dataset) name(s string) string { return d.prefix + "/" + s }
+
+func (d *dataset) note(what string, v any) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.Notes[what] = must(json.Marshal(v))
+}
+
+func noted[T any](d *dataset, what string) T {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return decode[T](d.Notes[what])
+}
+
+func decode[T any](text []byte) (v T) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber() // a float would round a token
+	check(decoder.Decode(&v))
+	return v
+}
+
+// unchanged notes v while the dataset is filled, and compares it with the note when it is verified.
+func (d *dataset) unchanged(what string, v any) {
+	if d.filling {
+		d.note(what, v)
+	} else {
+		expectSuperset(what, noted[any](d, what), decode[any](must(json.Marshal(v))))
+	}
+}
+
+// expectSuperset compares two JSON values. The later one may have more fields.
+func expectSuperset(what string, was, now any) {
+	switch was := was.(type) {
+	case map[string]any:
+		now, _ := now.(map[string]any)
+		for field := range was {
+			expectSuperset(what+"."+field, was[field], now[field])
+		}
+	case []any:
+		now, _ := now.([]any)
+		expectEqual("length of "+what, len(now), len(was))
+		for i := range was {
+			expectSuperset(fmt.Sprintf("%s[%d]", what, i), was[i], now[i])
+		}
+	default:
+		if what == "stats.Settings.DeadRetention" && was == any(json.Number("3600000000000")) {
+			return // the default of cluster version 1, which finalization raises
+		}
+		expect(reflect.DeepEqual(was, now) || sameTime(was, now), "%s: got %.80v, was %.80v", what, now, was)
+	}
+}
+
+// sameTime allows for times that a node computes from its own clock at each read.
+func sameTime(was, now any) bool {
+	a, errA := time.Parse(time.RFC3339Nano, fmt.Sprint(was))
+	b, errB := time.Parse(time.RFC3339Nano, fmt.Sprint(now))
+	return errA == nil && errB == nil && a.Sub(b).Abs() < 2*time.Second
+}
+
+// expectNext checks that a token or epoch is the one after the noted one. A restore may skip some.
+func expectNext[T ~uint64](d *dataset, what string, got T) {
+	was := noted[T](d, what)
+	expect(got == was+1 || d.restored && got > was, "%s: got %d after %d", what, got, was)
+}
+
+func collect[T any](seq iter.Seq2[T, error]) (list []T) {
+	for v, err := range seq {
+		list = append(list, must(v, err))
+	}
+	return list
+}

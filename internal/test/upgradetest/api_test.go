@@ -1,0 +1,116 @@
+//go:build upgrade && unix
+
+package upgradetest
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/exports"
+)
+
+const module = "github.com/clatter-go/clatter"
+
+// requireKept fails the test with the facts of a release that do not hold for the checkout. The release
+// must have a fact with each of the prefixes, or else the test would pass without checking it.
+func requireKept(t *testing.T, released, current []string, prefixes ...string) {
+	t.Helper()
+	released = slices.Compact(slices.Sorted(slices.Values(released)))
+	for _, prefix := range prefixes {
+		require.True(t, slices.ContainsFunc(released, func(fact string) bool { return strings.HasPrefix(fact, prefix) }), "the release has no %q", prefix)
+	}
+	t.Logf("%d facts", len(released))
+	slices.Sort(current)
+	missing := slices.DeleteFunc(released, func(fact string) bool {
+		_, found := slices.BinarySearch(current, fact)
+		return found
+	})
+	if len(missing) > 0 {
+		t.Errorf("the checkout has removed or changed this part of the release:\n%s", strings.Join(missing, "\n"))
+	}
+}
+
+// files returns the paths of the build's files, relative to its root.
+func (b *build) files(t *testing.T) (paths []string) {
+	require.NoError(t, fs.WalkDir(os.DirFS(b.dir), ".", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			paths = append(paths, path)
+		}
+		return err
+	}))
+	return paths
+}
+
+// modules returns the directories of the build's modules.
+func (b *build) modules(t *testing.T) (dirs []string) {
+	for _, file := range b.files(t) {
+		if path.Base(file) == "go.mod" {
+			dirs = append(dirs, path.Dir(file))
+		}
+	}
+	return dirs
+}
+
+// unpublished matches the paths that users cannot import.
+var unpublished = regexp.MustCompile(`(^|/)(internal|cmd|testdata|robfigtest)(/|$)`)
+
+func TestTheExportedNamesOfAReleaseRemain(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, r *build) {
+		list := func(b *build) (all []string) {
+			for _, dir := range slices.DeleteFunc(r.modules(t), unpublished.MatchString) {
+				facts, err := exports.List(filepath.Join(b.dir, dir), "./...")
+				require.NoError(t, err)
+				all = append(all, facts...)
+			}
+			return all
+		}
+		requireKept(t, list(r), list(checkout), "node.Start func", "node.Config field", "type Node pointer method")
+	})
+}
+
+var (
+	exampleFile = regexp.MustCompile(`^examples/.*\.go$|example[^/]*_test\.go$`)
+	fenceSchema = regexp.MustCompile("(?ms)^const schema = `.*?;`$")
+)
+
+// The examples stand for a user's module, which began with the release and its dependencies. With
+// -short they are only compiled, because linking them takes much longer.
+func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, r *build) {
+		user, modules := t.TempDir(), r.modules(t)
+		write := func(file string, text []byte) {
+			require.NoError(t, os.MkdirAll(filepath.Join(user, path.Dir(file)), 0o700))
+			require.NoError(t, os.WriteFile(filepath.Join(user, file), text, 0o600))
+		}
+		for _, file := range r.files(t) {
+			nested := slices.ContainsFunc(modules, func(dir string) bool { return strings.HasPrefix(file, dir+"/") })
+			if nested || !exampleFile.MatchString(file) || strings.HasPrefix(file, "consensus/bft/") {
+				continue
+			}
+			text := readFile(t, filepath.Join(r.dir, file))
+			if !strings.HasSuffix(file, "_test.go") || !unpublished.MatchString(file) && strings.Contains(string(text), "\nfunc Example") {
+				write(file, text)
+			}
+		}
+		// One example uses a constant of the test beside it.
+		write("consensus/lock/schema_test.go", append([]byte("package lock_test\n"), fenceSchema.Find(readFile(t, filepath.Join(r.dir, "consensus/lock/fence_sql_test.go")))...))
+		write("go.mod", readFile(t, filepath.Join(r.dir, "go.mod")))
+		write("go.sum", append(readFile(t, filepath.Join(r.dir, "go.sum")), readFile(t, filepath.Join(checkout.dir, "go.sum"))...))
+		run(t, "go", "-C", user, "mod", "edit", "-module", "user", "-require", module+"@v0.0.0", "-replace", module+"="+checkout.dir)
+		if testing.Short() {
+			require.Contains(t, run(t, "go", "-C", user, "list", "-mod=mod", "-buildvcs=false", "-export", "-test", "./..."), "user/node.test")
+		} else {
+			require.Contains(t, run(t, "go", "-C", user, "test", "-mod=mod", "-vet=off", "-count=1", "-timeout=5m", "-v", "-run=^Example", "./..."), "--- PASS: Example")
+		}
+	})
+}

@@ -1,0 +1,192 @@
+//go:build upgrade && unix
+
+package upgradetest
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// upgradePlan has the choices of a rolling upgrade.
+type upgradePlan struct {
+	voters      int
+	leaderFirst bool // or else the leader runs the release until all other nodes are upgraded
+	rollBack    bool // the upgrade is undone and repeated before the finalization
+	heldVersion bool // the cluster has stayed at version 1, and skips the versions in between
+}
+
+func TestARollingUpgradeUnderLoad(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, r *build) {
+		parallel(t, "leader last", func(t *testing.T) { upgrade(t, r, upgradePlan{voters: 3}) })
+		parallel(t, "leader first", func(t *testing.T) {
+			upgrade(t, r, upgradePlan{voters: 5, leaderFirst: true, rollBack: !testing.Short()})
+		})
+	})
+}
+
+func TestAClusterThatHasHeldItsVersionSkipsOne(t *testing.T) {
+	slow(t)
+	upgrade(t, newest(), upgradePlan{voters: 3, rollBack: true, heldVersion: true})
+}
+
+// upgrade takes five nodes from the release to the checkout, and a sixth joins on the way. No call may
+// fail, no acknowledged one may be lost, and replicas must have equal hashes at equal indexes.
+func upgrade(t *testing.T, r *build, plan upgradePlan) {
+	checkout.agent(t)
+	flags := append(secretFile(t), "-voters", strconv.Itoa(plan.voters), "-standbys", strconv.Itoa(6-plan.voters))
+	if !plan.rollBack {
+		flags = append(flags, "-rare-snapshots")
+	}
+	var all []*process
+	from := r.level
+	if plan.heldVersion {
+		all, from = startCluster(t, slices.Repeat([]*build{r}, 5), flags...), version.First
+	} else {
+		all = r.start(t, 5, flags...)
+	}
+	eventually(t, "all voters", func() bool { return len(all[0].status().Voters) == plan.voters })
+
+	dir := t.TempDir()
+	manifest := func(p *process, b *build) string { return filepath.Join(dir, p.name+"-"+b.name) }
+	fill := func(p *process, b *build) []string {
+		command := []string{"fill", manifest(p, b), strconv.Itoa(from)}
+		if r.level == version.Third && (plan.leaderFirst || plan.rollBack) {
+			command = append(command, "no-schedules") // the release will read a snapshot; see third_release_test.go
+		}
+		return command
+	}
+	w := newWorkload(t)
+	for _, p := range all {
+		w.start(p, r)
+	}
+	concurrently(all, func(p *process) []string { return fill(p, r) })
+
+	order, newcomer := []int{1, 2, 3, 4, 0}, checkout
+	if plan.leaderFirst {
+		order, newcomer = []int{0, 1, 2, 3, 4, 5}, r
+	}
+	for step, i := range order {
+		all[0].must("lead")
+		if step == 2 { // the newcomer is sent a snapshot by the other build
+			snapshot(t, all[0])
+			all = append(all, join(t, all, newcomer))
+			w.start(all[5], newcomer)
+			all[5].must(fill(all[5], newcomer)...)
+		}
+		p := all[i]
+		w.replace(p, checkout, step%2 == 1)
+		eventually(t, "all voters", func() bool { return len(all[0].status().Voters) == plan.voters })
+		all[0].must("lead")
+		// The checkout finds what the release has stored, and the release applies what the checkout sends.
+		p.must("verify", manifest(p, r), "busy")
+		p.must(fill(p, checkout)...)
+		eventually(t, "a hash of "+p.name+" to compare", func() bool { return w.compareHashes().compared[p.name] })
+	}
+	awaitVersion(t, all, from)
+
+	if plan.rollBack {
+		rollBackAndFinalize(t, r, all, w, from)
+	} else {
+		eventually(t, "the finalization", func() bool { return all[0].fails("finalize") == nil })
+		awaitVersion(t, all, version.Newest)
+	}
+	all[1].must("verify", manifest(all[1], checkout), "busy")
+	concurrently(all, func(*process) []string { return []string{"stop-load"} })
+	concurrently(all, func(*process) []string { return []string{"audit", w.journal} })
+	requireAgreement(t, all)
+	require.Positive(t, w.compareHashes().acrossBuilds, "hashes of both builds at one index")
+}
+
+// rollBackAndFinalize takes upgraded nodes back to the release, and upgrades them again with automatic finalization.
+func rollBackAndFinalize(t *testing.T, r *build, all []*process, w *workload, from int) {
+	roll := func(b *build, order []int, flags ...string) {
+		for step, i := range order {
+			w.replace(all[i], b, step%2 == 1, flags...)
+		}
+	}
+	snapshot(t, all...) // the release must be able to read what the checkout has written
+	awaitVersion(t, all, from)
+	roll(r, []int{2, 0, 5, 3, 1, 4})
+	roll(checkout, []int{5, 4, 3, 2, 1}, "-finalize-after", "1s")
+	require.ErrorContains(t, all[1].fails("finalize"),
+		fmt.Sprintf("version %d is required, but the cluster is at version %d: n0 has build level %d", version.Newest, from, r.level))
+	levels := map[string]int{"n0": r.level}
+	for _, p := range all[1:] {
+		levels[p.name] = version.Newest
+	}
+	require.Equal(t, levels, all[1].status().BuildLevels)
+	roll(checkout, []int{0}, "-finalize-after", "1s")
+	awaitVersion(t, all, version.Newest)
+	snapshot(t, all[0])
+	roll(checkout, []int{0})
+}
+
+// workload is the load on a cluster whose nodes are being replaced. The agents append to its files.
+type workload struct {
+	t               *testing.T
+	journal, hashes string
+}
+
+func newWorkload(t *testing.T) *workload {
+	return &workload{t, writeFile(t, "journal", ""), writeFile(t, "hashes", "")}
+}
+
+// start waits until the node, which runs the build, has a replica, and puts it under load.
+func (w *workload) start(p *process, b *build) {
+	p.must("record-hashes", w.hashes, b.name)
+	p.must("load", w.journal, "200ms")
+	eventually(w.t, "a replica on "+p.name, func() bool { return p.status().Applied > 0 })
+}
+
+// replace restarts a node with the build, after kill -9 in the middle of its calls or else after Leave.
+func (w *workload) replace(p *process, b *build, kill bool, flags ...string) {
+	w.t.Logf("%s: %s is restarted with %s", time.Now().Format(time.TimeOnly), p.name, b.name)
+	if kill {
+		p.must("status") // fails if any call has failed
+	} else {
+		p.leave()
+	}
+	p.restart(b, flags...)
+	w.start(p, b)
+}
+
+type hashComparison struct {
+	acrossBuilds int             // pairs of samples from different builds
+	compared     map[string]bool // nodes for which a sample of the checkout has a counterpart
+}
+
+// compareHashes fails the test if two replicas have recorded different hashes at one index.
+func (w *workload) compareHashes() hashComparison {
+	type sample struct{ hash, node, build string }
+	c, seen := hashComparison{compared: map[string]bool{}}, map[string][]sample{}
+	for line := range strings.Lines(string(readFile(w.t, w.hashes))) {
+		fields := strings.Fields(line)
+		if !strings.HasSuffix(line, "\n") {
+			break // it is being written
+		}
+		index, b := fields[0], sample{fields[1], fields[2], fields[3]}
+		for _, a := range seen[index] {
+			if a.hash != b.hash {
+				w.t.Fatalf("the replicas differ at index %s: %+v and %+v", index, a, b)
+			}
+			if a.build != b.build {
+				c.acrossBuilds++
+			}
+			for _, s := range []sample{a, b} {
+				c.compared[s.node] = c.compared[s.node] || s.build == checkout.name
+			}
+		}
+		seen[index] = append(seen[index], b)
+	}
+	return c
+}
