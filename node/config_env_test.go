@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,5 +18,7 @@ func TestTheDefaultsOfTheSettingsAreThoseOfTheZeroConfig(t *testing.T) {
 	require.Equal(t, Config{}.withDefaults(), flags.withDefaults())
 
 	lan, wan := Config{}.withDefaults().SessionTTL, Config{Pace: WAN}.withDefaults().SessionTTL
-	require.Equal(t, fmt.Sprintf("`%v`; `%v` at WAN pace", lan, wan), configtable.Lookup("session-ttl").Unset)
+	manual, err := os.ReadFile("../docs/settings.md")
+	require.NoError(t, err)
+	require.Contains(t, string(manual), fmt.Sprintf("`CLATTER_SESSION_TTL` | `%v`; `%v` at WAN pace |", lan, wan))
 }

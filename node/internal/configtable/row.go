@@ -1,6 +1,6 @@
 // Package configtable lists the settings of a node.Config, and reads them from flags and variables.
 // node.ConfigFromEnv and "clatter agent" both use it, so a setting means the same to both, and a test
-// writes docs/settings.md from it.
+// keeps docs/settings.md equal to it.
 //
 // Package node imports this one, so rows name their fields, and Read sets them by reflection.
 package configtable
@@ -19,8 +19,6 @@ type Row struct {
 	Kind    Kind
 	Default string // the flag's default; "" leaves the field zero
 	Help    string // for --help; a word in backquotes names the flag's value
-	Unset   string // the default as the manual words it, if Default does not say enough
-	Meaning string // for the manual, in whole sentences
 
 	// Shared says that every command has the flag, because it is needed to connect.
 	Shared bool

@@ -1,8 +1,6 @@
 package configtable_test
 
 import (
-	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"reflect"
@@ -15,8 +13,6 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/configtable"
 )
-
-var update = flag.Bool("update", false, "rewrite the table in docs/settings.md")
 
 // leaves returns the fields of a struct and of its nested structs, by their paths.
 func leaves(v reflect.Value) map[string]reflect.Value {
@@ -51,8 +47,6 @@ func TestEveryFieldHasARowAndEveryPlainOneAFlag(t *testing.T) {
 	fields, listed := leaves(reflect.ValueOf(node.Config{})), map[string]bool{}
 	for _, row := range configtable.Rows {
 		assert.Contains(t, fields, row.Field)
-		assert.Regexp(t, `^\S+( \S+){3,}\.$`, row.Meaning, "the meaning of %s must be a sentence", row.Field)
-		assert.NotEmpty(t, row.Default+row.Unset, "the default of %s", row.Field)
 		listed[row.Field] = true
 	}
 	for path, field := range fields {
@@ -103,25 +97,24 @@ func TestTheChoicesAreTheNamesOfTheConstants(t *testing.T) {
 }
 
 func TestTheManualListsEverySetting(t *testing.T) {
-	const path, header = "../../../docs/settings.md", "| Field | Flag | Variable | Default | Meaning |\n|---|---|---|---|---|\n"
-	var table strings.Builder
-	for _, row := range configtable.Rows {
-		names := "none | none"
-		if row.Flag != "" {
-			names = fmt.Sprintf("`--%s` | `%s`", row.Flag, row.Variable())
-		}
-		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", row.Field, names, cmp.Or(row.Unset, "`"+row.Default+"`"), row.Meaning)
-	}
-	file, err := os.ReadFile(path)
+	page, err := os.ReadFile("../../../docs/settings.md")
 	require.NoError(t, err)
-	page := strings.ReplaceAll(string(file), "\r\n", "\n")
-	before, rest, found := strings.Cut(page, header)
+	_, rest, found := strings.Cut(strings.ReplaceAll(string(page), "\r\n", "\n"), "| Field | Flag | Variable | Default | Meaning |\n|---|---|---|---|---|\n")
 	require.True(t, found, "the page has no table of settings")
-	_, after, _ := strings.Cut(rest, "\n\n")
-	want := before + header + table.String() + "\n" + after
-	if *update {
-		require.NoError(t, os.WriteFile(path, []byte(want), 0o600))
-		return
+	table, _, _ := strings.Cut(rest, "\n\n")
+	lines := strings.Split(table, "\n")
+	for i, row := range configtable.Rows {
+		names := fmt.Sprintf("| `%s` | `--%s` | `%s` | ", row.Field, row.Flag, row.Variable())
+		if row.Flag == "" {
+			names = fmt.Sprintf("| `%s` | none | none | ", row.Field)
+		}
+		require.True(t, i < len(lines) && strings.HasPrefix(lines[i], names), "row %d of docs/settings.md must begin with %s", i+1, names)
+		byDefault, meaning, _ := strings.Cut(lines[i][len(names):], " | ")
+		assert.Regexp(t, `^\S+( \S+){3,}\. \|$`, meaning, "the meaning of %s must be a sentence", row.Field)
+		assert.NotEmpty(t, byDefault, row.Field)
+		if row.Default != "" {
+			assert.True(t, strings.HasPrefix(byDefault, "`"+row.Default+"`"), "the default of --%s is %s, not %s", row.Flag, row.Default, byDefault)
+		}
 	}
-	require.Equal(t, want, page, "run go test ./node/internal/configtable -update")
+	assert.Len(t, lines, len(configtable.Rows))
 }
