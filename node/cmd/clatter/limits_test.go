@@ -51,7 +51,7 @@ func TestAFullClusterSaysSoAndItsLimitIsRaised(t *testing.T) {
 	require.Contains(t, c.ok(t, "status"), "memory_bytes: calls that need more are refused")
 	require.Regexp(t, `memory_bytes .* refuses now`, c.ok(t, "limits"))
 	require.Contains(t, c.run(t, "doctor").stdout, "Calls that need more are refused")
-	require.Contains(t, c.fails(t, exitConflict, "kv", "put", "k", "v"), "raise it with 'clatter limits set'")
+	require.Contains(t, c.fails(t, exitConflict, "kv", "put", "k", "v"), "raise it as 'clatter limits set --help' describes")
 	require.Contains(t, c.fails(t, exitConflict, "backup", "restore", backup, "--yes"), "needs a memory limit of at least")
 
 	var info node.BackupInfo

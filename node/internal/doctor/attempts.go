@@ -59,8 +59,8 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 func (e *examination) checkAttempts() {
 	all := e.attemptsByQueue()
 	for _, queue := range slices.Sorted(maps.Keys(all)) {
-		e.checkFailing(display.Quote(queue), all[queue])
-		e.checkRunning(display.Quote(queue), all[queue])
+		e.checkFailing(queue, all[queue])
+		e.checkRunning(queue, all[queue])
 	}
 }
 
@@ -71,19 +71,19 @@ func (e *examination) checkFailing(queue string, a attempts) {
 		if a.retrying >= manyRetries || len(a.failing) > 0 {
 			severity = Warning
 		}
-		e.report(severity, "failing_tasks", "Read the errors with 'clatter tasks list QUEUE --state retry', and fix the cause. The tasks are retried by themselves.",
-			"Queue %s has %s waiting for a retry after a failed attempt.", queue, display.Count(a.retrying, "task"))
+		e.reportOn(queue, severity, "failing_tasks", "Read the errors with "+Command("tasks list --state retry", queue)+", and fix the cause. The tasks are retried by themselves.",
+			"Queue %s has %s waiting for a retry after a failed attempt.", display.Quote(queue), display.Count(a.retrying, "task"))
 	case len(a.failing) > 0 && !a.idle:
-		e.report(Warning, "failing_tasks", "Read the errors in the log there, and fix the cause. The tasks are retried by themselves.",
-			"The recent attempts of queue %s have all failed on %s.", queue, strings.Join(a.failing[:min(len(a.failing), maxRepeats)], ", "))
+		e.reportOn(queue, Warning, "failing_tasks", "Read the errors in the log there, and fix the cause. The tasks are retried by themselves.",
+			"The recent attempts of queue %s have all failed on %s.", display.Quote(queue), strings.Join(a.failing[:min(len(a.failing), maxRepeats)], ", "))
 	}
 }
 
 func (e *examination) checkRunning(queue string, a attempts) {
 	if len(a.blocking) > 0 {
-		e.report(Warning, "queue_blocked", "The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
+		e.reportOn(queue, Warning, "queue_blocked", "The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
 			"Queue %s has a hung handler on %s. It keeps other tasks from starting, because Workers.N or Concurrency is 1.",
-			queue, strings.Join(a.blocking[:min(len(a.blocking), maxRepeats)], ", "))
+			display.Quote(queue), strings.Join(a.blocking[:min(len(a.blocking), maxRepeats)], ", "))
 		return
 	}
 	if a.oldest <= longWait {
@@ -96,6 +96,6 @@ func (e *examination) checkRunning(queue string, a attempts) {
 	if a.oldestOn != "" {
 		where = " on " + a.oldestOn
 	}
-	e.report(severity, "long_attempt", "Find the task with 'clatter tasks list QUEUE --state running' or in the node's log. If it hangs, set a Timeout that the handler obeys, and restart the node.",
-		"An attempt of queue %s has been running%s for %s.", queue, where, display.Duration(a.oldest))
+	e.reportOn(queue, severity, "long_attempt", "Find the task with "+Command("tasks list --state running", queue)+" or in the node's log. If it hangs, set a Timeout that the handler obeys, and restart the node.",
+		"An attempt of queue %s has been running%s for %s.", display.Quote(queue), where, display.Duration(a.oldest))
 }

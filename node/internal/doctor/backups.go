@@ -71,7 +71,7 @@ func (e *examination) checkBackups() {
 	}
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld
-		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run 'clatter backup save' before you stop the cluster.",
+		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run 'clatter backup save clatter.backup' before you stop the cluster.",
 			"No backup has been saved for %s, and the interval is %s.", display.Duration(newest.Age), display.Duration(newest.Interval))
 	}
 	if i := slices.IndexFunc(views, func(v *nodeView) bool { return v.Backups.TooSlow }); i >= 0 {

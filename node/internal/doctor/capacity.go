@@ -13,7 +13,7 @@ const (
 func (e *examination) checkCapacity() {
 	for _, l := range e.State.Limits {
 		if l.Name == node.LimitMemoryBytes && l.Max == defaultMemoryLimit && l.Used >= largeState {
-			e.report(Note, "memory_unlimited", "Run 'clatter limits set memory_bytes SIZE' with what the smallest voter can spare.",
+			e.report(Note, "memory_unlimited", "Set memory_bytes to what the smallest voter can spare; see 'clatter limits set --help'.",
 				"The state takes %d MiB on every voter and standby, and memory_bytes is not set, so it can outgrow their memory.", l.Used>>20)
 		}
 		refusesAt, when := l.Max, "when it is reached"
@@ -27,7 +27,7 @@ func (e *examination) checkCapacity() {
 		if l.Full || l.Used >= l.Max {
 			level, effect = Error, "Calls that need more are refused"
 		}
-		e.report(level, "limit", "Raise the limit with 'clatter limits set', or delete data that is no longer needed.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
+		e.report(level, "limit", "Raise the limit as 'clatter limits set --help' describes, or delete data that is no longer needed.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
 	}
 	if behind := e.State.WallClock.Behind; behind > maxClockSkew {
 		e.report(Warning, "clock", "Fix time synchronization on the voters.", "The leader's clock is %s behind earlier readings in the log.", display.Duration(behind))

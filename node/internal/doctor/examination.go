@@ -44,6 +44,9 @@ type Finding struct {
 	Problem  string   `json:"problem"`
 	Action   string   `json:"action"`
 
+	// Subject is the name of the queue, saga, service or shard group that the finding is about, if any.
+	Subject string `json:"subject,omitempty"`
+
 	// Public is Problem without the text that may quote stored values.
 	Public string `json:"-"`
 }
@@ -120,6 +123,11 @@ func (e *examination) diagnose() []Finding {
 type hidden string
 
 func (e *examination) report(s Severity, check, action, problem string, args ...any) {
+	e.reportOn("", s, check, action, problem, args...)
+}
+
+// reportOn adds a finding that has a subject.
+func (e *examination) reportOn(subject string, s Severity, check, action, problem string, args ...any) {
 	public := slices.Clone(args)
 	for i, arg := range args {
 		if _, ok := arg.(hidden); ok {
@@ -127,7 +135,7 @@ func (e *examination) report(s Severity, check, action, problem string, args ...
 		}
 	}
 	e.findings = append(e.findings, Finding{
-		Severity: s, Check: check, Action: action,
+		Severity: s, Check: check, Action: action, Subject: subject,
 		Problem: CommandAdvice.Replace(fmt.Sprintf(problem, args...)), Public: CommandAdvice.Replace(fmt.Sprintf(problem, public...)),
 	})
 }

@@ -52,7 +52,11 @@ func (e *examination) checkLocks() {
 			continue
 		}
 		if held, waited := e.now.Sub(l.Holders[0].Since), e.now.Sub(l.Waiters[0].Since); min(held, waited) > longWait {
-			e.report(Warning, "lock_wait", "Check whether the holder is stuck. 'clatter locks revoke' takes a lock from it.",
+			action := "Check whether the holder is stuck."
+			if _, secret := lockName(l.Name).(hidden); !secret {
+				action += " If so, " + Command("locks revoke", l.Name) + " takes the lock from it."
+			}
+			e.report(Warning, "lock_wait", action,
 				"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, lockName(l.Name), display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
 		}
 	}

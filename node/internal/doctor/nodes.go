@@ -37,7 +37,7 @@ func (e *examination) checkNodes() {
 				"The machine of %s no longer has the address that the node advertises, so other nodes cannot dial it.", v.name)
 		}
 		if v.DirLost != "" {
-			e.report(Error, "directory_lost", "Run 'clatter backup save' now. Then restart the affected nodes one at a time, each when the previous one is ready.",
+			e.report(Error, "directory_lost", "Run 'clatter backup save clatter.backup' now. Then restart the affected nodes one at a time, each when the previous one is ready.",
 				"The files in the data directory of %s were deleted, moved or replaced, so a restart loses its state.", v.name)
 		}
 		if v.SocketShortage != "" {
@@ -67,7 +67,7 @@ func (e *examination) failedReplicaAdvice(v *nodeView) string {
 	const repeats = "This is a bug in clatter, and a restart will not help, because it applies the same log entry again. Keep the directory, and report the bug with the node's log. "
 	switch stuck := v.stuckAtEntry(); {
 	case stuck && e.NoQuorum != nil:
-		return repeats + "A build that fixes it continues with all data. Until then, 'clatter recover' saves everything before that entry for a new cluster; see 'clatter recover --help'."
+		return repeats + "A build that fixes it continues with all data. Until then, you can save everything before that entry for a new cluster; see 'clatter recover --help'."
 	case stuck:
 		return repeats + "The other voters have a quorum, so start the node with their build or with one that fixes the bug."
 	case strings.Contains(v.Err, "a bug in clatter"):

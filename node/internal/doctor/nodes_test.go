@@ -17,6 +17,6 @@ func TestAReplicaThatPanicsInAnEntryIsNotToldToRestart(t *testing.T) {
 		e.views[1].Err = cause
 		require.Regexp(t, "a bug in clatter, and a restart will not help.* have a quorum", e.diagnose()[0].Action)
 		e.NoQuorum = consensus.ErrNoQuorum
-		require.Regexp(t, "a bug in clatter, and a restart will not help.*'clatter recover'", e.failedReplicaAdvice(e.views[1]))
+		require.Regexp(t, "a bug in clatter, and a restart will not help.*'clatter recover --help'", e.failedReplicaAdvice(e.views[1]))
 	}
 }

@@ -33,7 +33,7 @@ func (e *examination) checkPolicies() {
 		slices.Sort(groups)
 		e.report(Warning, "policy_differs",
 			"Before you restart another node, check that all are ready and that the new policy lets every voter vote; if not, go back to the old one. "+
-				"Then give all nodes the same one. A policy file needs no restart, and 'clatter policy check FILE' prints its digest.",
+				"Then give all nodes the same one. A policy file needs no restart, and 'clatter policy check --help' says how to print its digest.",
 			"The nodes have %d different policies, so a permission depends on which node is asked: %s.", len(groups), strings.Join(groups[:min(len(groups), maxRepeats)], "; "))
 	}
 	if len(nodes) > 0 && len(custom) > 0 {

@@ -56,11 +56,11 @@ func (e *examination) checkQueues() {
 func (e *examination) checkQueueLimits(q node.QueueReport) {
 	name := display.Quote(q.Name)
 	if q.PercentFull > limitPercent {
-		e.report(Warning, "queue_full", "'clatter tasks show' says why a task waits; delayed tasks count too. Add workers, or raise MaxReady in the program.",
+		e.reportOn(q.Name, Warning, "queue_full", Command("tasks list", q.Name)+" lists its tasks; delayed tasks count too. Add workers, or raise MaxReady in the program.",
 			"Queue %s is at %d%% of its MaxReady. Submits are refused at 100%%.", name, q.PercentFull)
 	}
 	if q.Overridden {
-		e.report(Note, "queue_overridden", "'clatter queues show' has the values. Run 'clatter queues reset' when the program's should apply again.",
+		e.reportOn(q.Name, Note, "queue_overridden", Command("queues show", q.Name)+" has the values. Run "+Command("queues reset", q.Name)+" when the program's should apply again.",
 			"Queue %s has limits that were set at run time. A deploy does not change them.", name)
 	}
 }
@@ -74,11 +74,12 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 				ids = append(ids, t.ID)
 			}
 		}
-		which := ""
+		which, action := "", "Start a worker whose payload type fits, or cancel the tasks and submit them again. "+Command("tasks list --state ready", q.Name)+" lists the waiting tasks."
 		if len(ids) > 0 {
 			which = ", such as " + strings.Join(ids, ", ")
+			action = Command("tasks show", q.Name, ids[0]) + " has the error. Start a worker whose payload type fits, or run " + Command("tasks cancel", q.Name, ids[0]) + " and submit again."
 		}
-		e.report(Warning, "undecodable_tasks", "'clatter tasks show' has the error. Start a worker whose payload type fits, or run 'clatter tasks cancel' and submit again.",
+		e.reportOn(q.Name, Warning, "undecodable_tasks", action,
 			"Queue %s has %s whose payload a worker cannot decode%s.", name, display.Count(b.undecodable, "task"), which)
 	}
 	var first inspect.Task
@@ -88,37 +89,41 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 	waits := fmt.Sprintf("Queue %s has %s, and the oldest has waited for %s.", name, display.Count(q.Ready, "ready task"), display.Duration(q.Oldest))
 	switch reason := first.WaitReason; {
 	case q.Paused:
-		e.report(Note, "queue_paused", "Run 'clatter queues resume' when it should continue.", "Queue %s is paused, with %s.", name, display.Count(q.Ready, "ready task"))
+		e.reportOn(q.Name, Note, "queue_paused", "Run "+Command("queues resume", q.Name)+" when it should continue.", "Queue %s is paused, with %s.", name, display.Count(q.Ready, "ready task"))
 	case q.Oldest <= longWait, reason == workqueue.WaitUndecodable:
 	case reason == workqueue.WaitRestore:
-		e.report(Note, "queue_restored", "Wait. The queue continues by itself.", "Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
+		e.reportOn(q.Name, Note, "queue_restored", "Wait. The queue continues by itself.", "Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
 	case reason == workqueue.WaitAffinity:
-		e.report(Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
+		e.reportOn(q.Name, Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
-		action := "Raise that limit with 'clatter queues set' or in the program, or submit less."
+		action := "Raise that limit in the program or as 'clatter queues set --help' describes, or submit less."
 		if q.Overridden {
-			action = "Raise that limit with 'clatter queues set', or remove the overrides with 'clatter queues reset'."
+			action = "Raise that limit as 'clatter queues set --help' describes, or remove the overrides with " + Command("queues reset", q.Name) + "."
 		}
-		e.report(Warning, "queue_backlog", action, "%s %s", waits, first.Why)
+		e.reportOn(q.Name, Warning, "queue_backlog", action, "%s %s", waits, first.Why)
 	case q.Running == 0:
-		action := "Start a worker for the queue. 'clatter tasks show' says why a task waits."
-		if b.workers > 0 {
-			action = "The queue has a worker. If this lasts, read its log; 'clatter tasks show' says why a task waits."
+		why := Command("tasks list --state ready", q.Name) + " lists the waiting tasks."
+		if first.ID != "" {
+			why = Command("tasks show", q.Name, first.ID) + " says why the oldest task waits."
 		}
-		e.report(Warning, "queue_stalled", action, "Queue %s runs nothing, although a task has been ready for %s.", name, display.Duration(q.Oldest))
+		action := "Start a worker for the queue. " + why
+		if b.workers > 0 {
+			action = "The queue has a worker. If this lasts, read its log. " + why
+		}
+		e.reportOn(q.Name, Warning, "queue_stalled", action, "Queue %s runs nothing, although a task has been ready for %s.", name, display.Duration(q.Oldest))
 	default:
-		e.report(Warning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
+		e.reportOn(q.Name, Warning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
 	}
 	if q.OverdueSchedules > 0 {
-		e.report(Warning, "schedule_overdue", "Find it with 'clatter schedules'. Start a program that registers it, or read the log of one that does.",
+		e.reportOn(q.Name, Warning, "schedule_overdue", "Find it with 'clatter schedules'. Start a program that registers it, or read the log of one that does.",
 			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
 	}
 	if dead := q.Dead - q.Expired; dead > 0 { // a redrive leaves expired tasks alone
-		e.report(Note, "dead_tasks", "Read their errors with 'clatter tasks list --state dead', fix the cause, and run 'clatter tasks redrive'.",
+		e.reportOn(q.Name, Note, "dead_tasks", "Read their errors with "+Command("tasks list --state dead", q.Name)+", fix the cause, and run "+Command("tasks redrive", q.Name)+".",
 			"Queue %s has %s.", name, display.Count(dead, "dead task"))
 	}
 	if q.Expired > 0 {
-		e.report(Note, "expired_tasks", "See them with 'clatter tasks list --state expired'. If they should still run, use 'clatter tasks redrive --expired'.",
+		e.reportOn(q.Name, Note, "expired_tasks", "See them with "+Command("tasks list --state expired", q.Name)+". If they should still run, use "+Command("tasks redrive --expired", q.Name)+".",
 			"Queue %s has %s.", name, display.Count(q.Expired, "expired task"))
 	}
 }

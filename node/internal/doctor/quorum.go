@@ -71,7 +71,7 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	dead := slices.DeleteFunc(slices.Clone(down), func(name string) bool { return e.refused[name] != "" })
 	switch {
 	case len(dead) > 0:
-		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. If it is gone for good, start a new node, or run 'clatter voters remove'.",
+		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. If it is gone for good, start a new node, or run "+Command("voters remove", dead[0])+".",
 			"Of the voters, %s down. The cluster tolerates %s.", namesAre(dead), display.Count(e.Raft.Tolerates, "more failure"))
 	case len(down) > 0: // see checkRefusals
 	case len(e.Raft.Superseded) > 0:

@@ -22,15 +22,15 @@ func (d *Doctor) readServices(ctx context.Context, e *examination) error {
 }
 
 func (e *examination) checkServices() {
-	const action = "'clatter services NAME' gives the reason for each instance. Fix it, or start another instance."
 	for _, name := range slices.Sorted(maps.Keys(e.services)) {
 		all := e.services[name]
+		action := Command("services", name) + " gives the reason for each instance. Fix it, or start another instance."
 		switch bad := slices.DeleteFunc(slices.Clone(all), func(in service.Instance) bool { return in.Healthy }); len(bad) {
 		case 0:
 		case len(all):
-			e.report(Error, "service_down", action, "Service %s has no healthy instance. The one on %s says: %s.", display.Quote(name), bad[0].Node, hidden(bad[0].Reason))
+			e.reportOn(name, Error, "service_down", action, "Service %s has no healthy instance. The one on %s says: %s.", display.Quote(name), bad[0].Node, hidden(bad[0].Reason))
 		default:
-			e.report(Note, "service_degraded", action, "Service %s has %s of %d.", display.Quote(name), display.Count(len(bad), "unhealthy instance"), len(all))
+			e.reportOn(name, Note, "service_degraded", action, "Service %s has %s of %d.", display.Quote(name), display.Count(len(bad), "unhealthy instance"), len(all))
 		}
 	}
 }

@@ -25,22 +25,22 @@ func (e *examination) checkShards() {
 			return g.Shards[slices.IndexFunc(g.Shards, func(s shard.Info) bool { return s.State == state })]
 		}
 		if n := g.States[shard.Waiting]; n > 0 {
-			e.report(Warning, "shards_waiting", "Start a node that runs the group, or check labels, MaxPerNode and drained nodes. 'clatter shards delete' removes a retired group.",
+			e.reportOn(g.Name, Warning, "shards_waiting", "Start a node that runs the group, or check labels, MaxPerNode and drained nodes. If the group is retired, "+Command("shards delete", g.Name)+" removes it.",
 				"Shard group %s has %s that no node has taken.", name, display.Count(n, "shard"))
 		}
 		if n := g.States[shard.Failing]; n > 0 {
 			s := first(shard.Failing)
-			e.report(Warning, "shards_failing", "'clatter shards show GROUP --state failing' lists the errors. Fix their cause; the shards are retried.",
+			e.reportOn(g.Name, Warning, "shards_failing", Command("shards show --state failing", g.Name)+" lists the errors. Fix their cause; the shards are retried.",
 				"Shard group %s has %s. %s on %s says: %s.", name, display.Count(n, "failing shard"), display.Quote(s.Name), s.Reporter, hidden(s.Error))
 		}
 		if n := g.States[shard.Stuck]; n > 0 {
 			s := first(shard.Stuck)
-			e.report(Error, "shards_stuck", "A goroutine profile of that node shows what the function waits for. Restarting the node frees the shard.",
+			e.reportOn(g.Name, Error, "shards_stuck", "A goroutine profile of that node shows what the function waits for. Restarting the node frees the shard.",
 				"Shard group %s has %s whose function does not return, such as %s on %s.", name, display.Count(n, "shard"), display.Quote(s.Name), s.Reporter)
 		}
 		for _, m := range g.Nodes {
 			if m.State == "drained" && m.Weight > 0 {
-				e.report(Note, "shards_drained", "Run 'clatter shards undrain' when it should work again.",
+				e.reportOn(g.Name, Note, "shards_drained", "Run "+Command("shards undrain", g.Name, m.Name)+" when it should work again.",
 					"%s is drained in shard group %s, and has %s.", m.Name, name, display.Count(m.Shards, "shard"))
 			}
 		}

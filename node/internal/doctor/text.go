@@ -7,9 +7,9 @@ import (
 
 // CommandAdvice turns the library's advice to call a function into the command that does the same.
 var CommandAdvice = strings.NewReplacer(
-	"call Admin.Remove", "run 'clatter voters remove'",
+	"call Admin.Remove", "remove it as 'clatter voters remove --help' describes",
 	"call Admin.Finalize", "run 'clatter version finalize'",
-	"with Admin.SetLimit", "with 'clatter limits set'",
+	"with Admin.SetLimit", "as 'clatter limits set --help' describes",
 	"see node.Recover", "see 'clatter recover --help'",
 	"(call Decommission on it, or stop it first)", "(stop it first)",
 	"ready: no quorum", "no quorum",

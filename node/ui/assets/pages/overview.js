@@ -25,12 +25,32 @@ function figures(data, nodes) {
   const {raft} = data, alive = nodes.filter(n => n.state === 'alive'), failed = nodes.filter(n => n.state === 'failed').length;
   const voters = raft.voters?.length ?? 0, living = alive.filter(n => raft.voters?.includes(n.name)).length;
   return stats([
-    ['Raft leader', raft.leader || 'none', `term ${raft.term}`, !raft.leader && 'bad'],
+    ['Raft leader', raft.leader || 'none', `term ${raft.term}, cluster version ${raft.cluster_version || 'unknown'}`, !raft.leader && 'bad'],
     ['Voters alive', `${living} of ${voters}`, voters ? `a quorum is ${Math.floor(voters / 2) + 1}` : 'not bootstrapped', !state.status.quorum ? 'bad' : (living < voters || alive.some(n => n.fault)) && 'warn'],
     ['Nodes alive', count(alive.length), failed ? `${count(failed)} failed` : plural(raft.standbys?.length ?? 0, 'standby'), failed > 0 && 'warn'],
     ['Locks in use', h('a', {href: href('locks')}, count(data.locks)), plural(data.sessions, 'session')],
-    ['Durable queues', h('a', {href: href('queues')}, count(data.queues)), `cluster version ${raft.cluster_version || 'unknown'}`],
+    ['Durable queues', h('a', {href: href('queues')}, count(data.queues)), 'in the cluster'],
   ]);
+}
+
+// The pages on which findings can be followed up: a pattern for the check, the link's text, the page and its parameters.
+const FINDING_PAGES = [
+  [/^dead_tasks$/, 'Show the dead tasks', 'queue', {state: 'dead'}],
+  [/^expired_tasks$/, 'Show the expired tasks', 'queue', {state: 'expired'}],
+  [/^long_attempt$/, 'Show the running tasks', 'queue', {state: 'running'}],
+  [/^queue_|_tasks$|^schedule_overdue$|^group_idle$/, 'Show the queue', 'queue'],
+  [/^saga_stuck$/, 'Show the stuck runs', 'sagas', {status: 'stuck'}],
+  [/^saga_/, 'Show the saga', 'sagas'],
+  [/^service_/, 'Show the service', 'service'],
+  [/^shards_/, 'Show the shard group', 'shardgroup'],
+  [/^lock_wait$/, 'Show the locks', 'locks'],
+  [/^twophase_/, 'Show the transactions', 'transactions'],
+  [/^(site|mirror)_/, 'Show the sites', 'sites'],
+];
+
+function pageLink({check, subject}) {
+  const [, text, page, params] = FINDING_PAGES.find(([pattern]) => pattern.test(check)) ?? [];
+  return page && h('a', {href: href(page, {name: subject, ...params})}, text);
 }
 
 function findings({time, findings, err}) {
@@ -38,7 +58,7 @@ function findings({time, findings, err}) {
   return card('Doctor', {note: time && `Examined at ${clock(time)}`}, table(findings ?? [], [
     ['Severity', f => badge(f.severity, tones[f.severity])],
     ['Problem', f => f.problem, 'wide'],
-    ['What to do', f => f.action, 'wide'],
+    ['What to do', f => [f.action, ' ', pageLink(f)], 'wide'],
   ], {none: err ? `Cannot examine the cluster: ${err}` : time ? 'No problems found.' : 'Examining the cluster…'}));
 }
 

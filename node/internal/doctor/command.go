@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	bareWord  = regexp.MustCompile(`^[\pL\pN_./:@+,-]+$`)
+	plainText = regexp.MustCompile("^[^\\pC\\p{Zl}\\p{Zp}\\x{FFFD}'\"`$!\\\\]*$") // nothing that double quotes leave special, or that is invisible
+)
+
+// Command returns a command line, between single quotes, that can be pasted into a shell. The verb
+// is the subcommand with its flags, such as "tasks list --state dead", and args are its arguments.
+func Command(verb string, args ...string) string {
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
+		return "'clatter " + verb + " --" + shellWords(args) + "'"
+	}
+	flags := strings.Index(verb, " --")
+	if flags < 0 {
+		flags = len(verb)
+	}
+	return "'clatter " + verb[:flags] + shellWords(args) + verb[flags:] + "'"
+}
+
+// shellWords quotes each argument for a shell, and puts a space before it.
+func shellWords(args []string) string {
+	var b strings.Builder
+	for _, arg := range args {
+		switch {
+		case bareWord.MatchString(arg):
+			b.WriteString(" " + arg)
+		case plainText.MatchString(arg):
+			b.WriteString(` "` + arg + `"`)
+		default:
+			b.WriteString(" $'")
+			for i := range len(arg) {
+				if c := arg[i]; c < ' ' || c > '~' || c == '\'' || c == '\\' {
+					fmt.Fprintf(&b, `\%03o`, c)
+				} else {
+					b.WriteByte(c)
+				}
+			}
+			b.WriteString("'")
+		}
+	}
+	return b.String()
+}
