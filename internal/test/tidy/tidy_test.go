@@ -231,10 +231,14 @@ func usesFakeTime(f *source) bool {
 	return slices.Contains(f.imports(), "testing/synctest")
 }
 
+func startsProcesses(path string) bool {
+	return path == "os/exec" || path == module+"internal/test/kit/proc"
+}
+
 func TestTestsDoNotSleepOnRealTime(t *testing.T) {
 	files, set := tree(t)
 	for _, f := range files {
-		if !f.test || usesFakeTime(f) || slices.Contains(f.imports(), "os/exec") || realTime[f.path] != "" {
+		if !f.test || usesFakeTime(f) || slices.ContainsFunc(f.imports(), startsProcesses) || realTime[f.path] != "" {
 			continue
 		}
 		ast.Inspect(f.text, func(n ast.Node) bool {
