@@ -99,7 +99,7 @@ func (f *foreigners) report(addr netip.AddrPort, reason string) {
 	}
 	f.logged[addr] = reason
 	reason = cmp.Or(reason, "has another secret or cluster name than this one")
-	f.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("the node at %v %s: neither lets the other in", addr, reason)})
+	f.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("the node at %v %s: the two nodes refuse each other", addr, reason)})
 }
 
 // explainer is a wire that can ask a node why it refuses this one.

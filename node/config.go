@@ -326,9 +326,9 @@ func (c *Config) checkSecret(bad func(field, format string, args ...any)) {
 	case placeholder.Is(c.Secret): // too short for any cluster to have used it
 		bad("Secret", "it looks like a placeholder that was not filled in: give the real secret")
 	case c.Secret != "" && len(c.Secret) < 16:
-		bad("Secret", "%d bytes: use 16 or more, 32 random ones are right", len(c.Secret))
+		bad("Secret", "%d bytes: use 16 or more, preferably 32 random bytes", len(c.Secret))
 	case c.Secret == "" && c.SecretFile == "" && !c.loopback():
-		bad("Secret", "it may be empty only where Listen, Advertise and Join are all loopback")
+		bad("Secret", "it may be empty only where Listen, Advertise and Join are all loopback: set Secret or SecretFile, with the same value on every node")
 	}
 }
 

@@ -261,7 +261,7 @@ func (n *Node) Decommission(ctx context.Context) error {
 	}
 	// Leave returns nil when Close overtakes it.
 	if !n.engine.Departed() {
-		return fmt.Errorf("decommission node %s: %w before it had left: call Admin.Remove on another node", n.name, consensus.ErrClosed)
+		return fmt.Errorf("decommission node %s: %w, and the node had not left yet: call Admin.Remove on another node", n.name, consensus.ErrClosed)
 	}
 	return nil
 }

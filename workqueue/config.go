@@ -228,7 +228,7 @@ func (c Config) warnIfShort(h *hooks.Set) {
 // never run.
 func (c Config) outlives(least time.Duration) error {
 	if c.Mode == Durable && c.Lease < least {
-		return check.Invalid("Lease", "is %v, at least %v outlive a change of leader", c.Lease, least)
+		return check.Invalid("Lease", "is %v, which is too short: use at least %v, so that running tasks survive a change of leader", c.Lease, least)
 	}
 	return nil
 }

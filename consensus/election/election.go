@@ -18,7 +18,7 @@ import (
 
 // Errors to test for.
 var (
-	ErrNoLeader    = errors.New("nobody leads")
+	ErrNoLeader    = errors.New("there is no leader")
 	ErrNoCandidate = hold.ErrNoCandidate // the node does not stand in line
 )
 

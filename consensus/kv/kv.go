@@ -13,7 +13,7 @@ import (
 // Errors to test for.
 var (
 	ErrNotFound  = errors.New("the key does not exist")
-	ErrConflict  = errors.New("the key is not as the call demands")
+	ErrConflict  = errors.New("the condition on the key is not met")
 	ErrCompacted = consensus.ErrCompacted
 )
 
@@ -101,7 +101,7 @@ func (k *KV) fits(what, name string, longest int) error {
 		return err
 	}
 	if n := len(k.prefix) + len(name); n > longest {
-		return fmt.Errorf("%w: a %s has at most %d bytes with the prefix of its KV, this one %d", consensus.ErrInvalid, what, longest, n)
+		return fmt.Errorf("%w: a %s has at most %d bytes with the prefix of its KV, but this one has %d", consensus.ErrInvalid, what, longest, n)
 	}
 	return nil
 }

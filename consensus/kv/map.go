@@ -103,7 +103,7 @@ func encode[T any](v T) ([]byte, error) {
 // decode reads a value, and names its key if that is no T.
 func decode[T any](e Entry, v *T) error {
 	if err := wire.Unmarshal(e.Value, v); err != nil {
-		return fmt.Errorf("read %s as %T: %w", display.Quote(e.Key), *v, display.Error(err))
+		return fmt.Errorf("read %s as %T: the stored value does not decode as that type: %w", display.Quote(e.Key), *v, display.Error(err))
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func Guard(g consensus.Guarded) PutOption {
 		case s.Keeper() != w.keeper:
 			w.refuse(consensus.ErrInvalid, "Guard with a hold of another node")
 		case guard.Token == 0:
-			w.refuse(lock.ErrStaleToken, "the hold is lost or given back")
+			w.refuse(lock.ErrStaleToken, "the lock was lost or released, so acquire it again")
 		}
 		w.guards = append(w.guards, guard.Guard)
 		w.under, _ = guard.Session.(*session.Session)
@@ -228,7 +228,7 @@ func (e *conflict) Error() string {
 	if e.rev == 0 {
 		return fmt.Sprintf("%s: %v: it does not exist", e.what, ErrConflict)
 	}
-	return fmt.Sprintf("%s: %v: its revision is %d", e.what, ErrConflict, e.rev)
+	return fmt.Sprintf("%s: %v: it exists, and its revision is %d; read it again before you retry", e.what, ErrConflict, e.rev)
 }
 
 func (e *conflict) Is(target error) bool { return target == ErrConflict }
@@ -337,7 +337,7 @@ func build(r *request, ws []write) (*command.Txn, error) {
 	size := r.tasks.build(txn)
 	for _, w := range ws {
 		if n := len(w.op.Value); w.bad == nil && n > MaxValue {
-			w.refuse(consensus.ErrInvalid, "a value has at most %d bytes, this one %d", MaxValue, n)
+			w.refuse(consensus.ErrInvalid, "a value has at most %d bytes, but this one has %d; store it elsewhere and put a reference", MaxValue, n)
 		}
 		if w.bad != nil {
 			return nil, fmt.Errorf("%s: %w", r.what(), w.bad)
@@ -349,7 +349,7 @@ func build(r *request, ws []write) (*command.Txn, error) {
 		txn.Ops = append(txn.Ops, w.op)
 	}
 	if most := max(len(txn.Ops), len(txn.Checks), len(txn.Guards)); most > MaxOps || size > MaxValue {
-		return nil, fmt.Errorf("%s: %w: a transaction has at most %d operations, conditions and guards each and %d bytes of values and tasks, this one %d, %d, %d and %d",
+		return nil, fmt.Errorf("%s: %w: a transaction has at most %d operations, conditions and guards each and %d bytes of values and tasks, but this one has %d, %d, %d and %d",
 			r.what(), consensus.ErrInvalid, MaxOps, MaxValue, len(txn.Ops), len(txn.Checks), len(txn.Guards), size)
 	}
 	return txn, nil

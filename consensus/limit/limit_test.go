@@ -268,7 +268,7 @@ func TestTheFirstUseDecidesAndSetChanges(t *testing.T) {
 		}
 		_, err = first.Allow(t.Context(), "k", 9)
 		require.ErrorIs(t, err, consensus.ErrInvalid)
-		require.ErrorContains(t, err, "9 tokens of a Burst of 8")
+		require.ErrorContains(t, err, "9 tokens were requested, but Burst is 8")
 	})
 }
 

@@ -61,15 +61,15 @@ func (l *Limiter) Allow(ctx context.Context, key string, n int, opts ...Option) 
 	wrong := l.check()
 	switch {
 	case wrong != nil:
-		return Result{}, l.failed("take of", key, wrong)
+		return Result{}, l.failed("take from", key, wrong)
 	case n < 1:
-		return Result{}, l.failed("take of", key, fmt.Errorf("%w: %d tokens", consensus.ErrInvalid, n))
+		return Result{}, l.failed("take from", key, fmt.Errorf("%w: %d tokens", consensus.ErrInvalid, n))
 	case l.limit.Mode == Leased && len(opts) == 0:
 		return l.share(ctx, key, uint64(n))
 	}
 	once, err := onceKey(opts)
 	if err != nil {
-		return Result{}, l.failed("take of", key, err)
+		return Result{}, l.failed("take from", key, err)
 	}
 	d, err := l.send(ctx, &command.Take{Key: key, N: uint64(n)}, once)
 	return d.Result, err
@@ -123,7 +123,7 @@ func (l *Limiter) share(ctx context.Context, key string, n uint64) (Result, erro
 		case <-asked:
 		case <-ctx.Done():
 			l.leases.abandon(e, n)
-			return Result{}, l.failed("take of", key, l.keeper.Unserved(ctx))
+			return Result{}, l.failed("take from", key, l.keeper.Unserved(ctx))
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (l *Limiter) ask(ctx context.Context, e *lease, key string, n uint64) (Resu
 func (l *Limiter) send(ctx context.Context, c *command.Take, once string) (decision, error) {
 	if c.Key != "" {
 		if err := session.CheckName("key", c.Key); err != nil {
-			return decision{}, l.failed("take of", c.Key, err)
+			return decision{}, l.failed("take from", c.Key, err)
 		}
 	}
 	c.Name, c.Limit = l.name, l.terms
@@ -174,13 +174,13 @@ func (l *Limiter) send(ctx context.Context, c *command.Take, once string) (decis
 			return d.Result, err
 		})
 		if err != nil {
-			return decision{}, l.failed("take of", c.Key, err)
+			return decision{}, l.failed("take from", c.Key, err)
 		}
 		if res.Code != command.Mismatch || sent.Policy == command.LimitRefuse {
 			return l.judge(c, res)
 		}
 		if err := l.reconcile(ctx, &sent, res); err != nil {
-			return decision{}, l.failed("take of", c.Key, err)
+			return decision{}, l.failed("take from", c.Key, err)
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (l *Limiter) do(ctx context.Context, once command.OnceKey, op command.Op, b
 func (l *Limiter) judge(c *command.Take, res command.Result) (decision, error) {
 	d, err := l.decide(c, res)
 	if err != nil {
-		return decision{}, l.failed("take of", c.Key, err)
+		return decision{}, l.failed("take from", c.Key, err)
 	}
 	return d, nil
 }
@@ -227,7 +227,7 @@ func (l *Limiter) decide(c *command.Take, res command.Result) (d decision, err e
 			d.Mode = Strict
 		}
 	case command.TooMany:
-		err = fmt.Errorf("%w: %d tokens of a Burst of %d", consensus.ErrInvalid, c.N, res.N)
+		err = fmt.Errorf("%w: %d tokens were requested, but Burst is %d: request fewer, or raise Burst", consensus.ErrInvalid, c.N, res.N)
 	case command.Mismatch:
 		if err = command.Decode(res.Body, &other); err == nil {
 			err = &MismatchError{Want: l.limit, Have: l.limit.like(&other)}

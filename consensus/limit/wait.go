@@ -39,7 +39,7 @@ func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 			return l.waited(key, err)
 		}
 		if end, some := ctx.Deadline(); some && time.Until(end) < r.RetryAfter {
-			return l.limited(key, fmt.Errorf("%w before %d tokens are there, in %v", context.DeadlineExceeded, n, r.RetryAfter))
+			return l.limited(key, fmt.Errorf("the wait would take %v, so allow more time or try again later: %w", r.RetryAfter, context.DeadlineExceeded))
 		}
 		pause := time.NewTimer(min(r.RetryAfter, time.Second)) // the limit may be raised meanwhile
 		select {

@@ -24,12 +24,12 @@ type Token uint64
 
 // Errors to test for.
 var (
-	ErrLocked   = errors.New("the lock is held by another")
-	ErrDeadlock = errors.New("waiting would never end")
+	ErrLocked   = errors.New("the lock is already held")
+	ErrDeadlock = errors.New("deadlock")
 	ErrLost     = hold.ErrLost
 	ErrReleased = hold.ErrReleased
 	ErrRevoked  = hold.ErrRevoked
-	ErrTooMany  = errors.New("the semaphore has fewer permits")
+	ErrTooMany  = errors.New("more permits were requested than the semaphore has")
 )
 
 // Owner is who holds or waits.
@@ -81,7 +81,7 @@ type LockedError struct {
 // Error says who holds the lock, since when, and how many wait.
 func (e *LockedError) Error() string {
 	if e.Holder.Node == "" {
-		return fmt.Sprintf("lock %s is kept taken after the expiry of its last holder, %d waiting: use Lock to stand in line", display.Quote(e.Lock), e.Waiters)
+		return fmt.Sprintf("lock %s is in its lock delay, because its last holder expired, %d waiting: use Lock to wait for it", display.Quote(e.Lock), e.Waiters)
 	}
 	by := display.Text(e.Holder.Node)
 	if e.Holder.Label != "" {
@@ -91,7 +91,7 @@ func (e *LockedError) Error() string {
 	if e.Holder.Since.Year() >= 1990 {
 		by += " since " + e.Holder.Since.Format(time.RFC3339)
 	}
-	return fmt.Sprintf("lock %s is held by %s with token %d, %d waiting: use Lock to stand in line",
+	return fmt.Sprintf("lock %s is held by %s with token %d, %d waiting: use Lock to wait for it",
 		display.Quote(e.Lock), by, e.Holder.Token, e.Waiters)
 }
 
@@ -111,11 +111,11 @@ type DeadlockError struct{ Cycle []Edge }
 // Error walks the circle.
 func (e *DeadlockError) Error() string {
 	var b strings.Builder
-	b.WriteString("waiting would never end:")
+	b.WriteString("deadlock:")
 	for _, s := range e.Cycle {
 		fmt.Fprintf(&b, " %s waits for %s, held by %s;", display.Text(s.Waiter.Node), display.Quote(s.Lock), display.Text(s.Holder.Node))
 	}
-	b.WriteString(" take the locks in one order, or use Reentrant for one's own")
+	b.WriteString(" acquire locks in the same order everywhere, or use Reentrant to lock one that you already hold")
 	return b.String()
 }
 
@@ -307,7 +307,7 @@ func refused(what, name string, permits int, res command.Result) error {
 	case command.Deadlock:
 		return CircleOf(res)
 	case command.TooMany:
-		return fmt.Errorf("%s: %w: %d", what, ErrTooMany, res.N)
+		return fmt.Errorf("%s: %w (%d): request fewer, or call Resize", what, ErrTooMany, res.N)
 	case command.Mismatch:
 		return fmt.Errorf("%s: %w", what, &MismatchError{Want: permits, Have: int(res.N)})
 	}

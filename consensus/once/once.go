@@ -52,7 +52,7 @@ const Prefix = "clatter.once/"
 
 // Errors to test for.
 var (
-	ErrInProgress = errors.New("it is being run by another")
+	ErrInProgress = errors.New("another caller is running it")
 	ErrKeyReused  = errors.New("the key was used with other input")
 )
 

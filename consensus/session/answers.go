@@ -30,7 +30,7 @@ func Refused(what string, res command.Result) error {
 	case command.Stale:
 		return fmt.Errorf("%s: %w", what, consensus.OutcomeLost(errors.New("its answer was given up before")))
 	case command.KeyTaken:
-		return fmt.Errorf("%s: %w", what, consensus.ErrKeyTaken)
+		return fmt.Errorf("%s: %w: use a new key for each distinct call", what, consensus.ErrKeyTaken)
 	case command.KeysFull:
 		return fmt.Errorf("%s: %w: %d calls with a OnceKey were made within the last minute: wait, or leave the key out (limits \"once_keys\" and \"once_key_bytes\"; raise them with Admin.SetLimit)", what, consensus.ErrOverloaded, res.N)
 	}
@@ -82,7 +82,7 @@ func Once(id string, parts ...any) command.OnceKey {
 func CheckName(kind, name string) error {
 	switch {
 	case len(name) == 0 || len(name) > 256:
-		return fmt.Errorf("%s %.32q: %w: a name has 1 to 256 bytes, this one %d", kind, name, consensus.ErrInvalid, len(name))
+		return fmt.Errorf("%s %.32q: %w: a name has 1 to 256 bytes, but this one has %d", kind, name, consensus.ErrInvalid, len(name))
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
 		return fmt.Errorf("%s %q: %w: a name is UTF-8 without control characters", kind, name, consensus.ErrInvalid)
 	}

@@ -165,9 +165,9 @@ func (k *Keeper) Open(ctx context.Context, ttl time.Duration) (*Session, error) 
 func (k *Keeper) possible(ttl time.Duration) error {
 	switch {
 	case ttl < k.least:
-		return fmt.Errorf("%w: a TTL of %v, at least %v outlive a change of leader", consensus.ErrInvalid, ttl, k.least)
+		return fmt.Errorf("%w: a TTL of %v is too short: use at least %v, so that the session survives a change of leader", consensus.ErrInvalid, ttl, k.least)
 	case ttl > MaxTTL:
-		return fmt.Errorf("%w: a TTL of %v, at most %v can be: a session is renewed for as long as its owner lives", consensus.ErrInvalid, ttl, MaxTTL)
+		return fmt.Errorf("%w: a TTL of %v is too long: use at most %v, since a session is renewed for as long as its owner runs", consensus.ErrInvalid, ttl, MaxTTL)
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ const maxReason = 256
 func (k *Keeper) CloseSession(ctx context.Context, id ID, reason string) error {
 	what := "close session " + id.String()
 	if id == 0 || len(reason) > maxReason {
-		return fmt.Errorf("%s: %w: an id is not 0, and a reason has at most %d bytes, this one %d", what, consensus.ErrInvalid, maxReason, len(reason))
+		return fmt.Errorf("%s: %w: an id is not 0, and a reason has at most %d bytes, but this one has %d", what, consensus.ErrInvalid, maxReason, len(reason))
 	}
 	s, err := k.Default(ctx)
 	if err != nil {

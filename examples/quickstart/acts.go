@@ -88,11 +88,11 @@ func (c *cluster) killTheLeader(ctx context.Context) error {
 	if err := victim.Close(); err != nil {
 		return fmt.Errorf("close %s: %w", victim.Name(), err)
 	}
-	say("%s is killed; it believes no more: hold %v, leadership %v", victim.Name(), c.hold.Valid(), c.lead.IsLeader())
-	// Belief ends at the holder first, without asking anybody: that is what keeps two nodes from
-	// believing at once.
+	say("%s is killed; its lock and its leadership end at once (lock valid: %v, leader: %v)", victim.Name(), c.hold.Valid(), c.lead.IsLeader())
+	// A lease ends at its holder first, without asking anybody, so two nodes never consider it valid
+	// at the same time.
 	if c.hold.Valid() || c.lead.IsLeader() {
-		return fmt.Errorf("%s is closed and still believes", victim.Name())
+		return fmt.Errorf("%s is closed, but still considers its lock or its leadership valid", victim.Name())
 	}
 	s, err := c.status(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ var (
 	ErrOutcomeLost = errors.New("the outcome can no longer be known")
 	// ErrKeyTaken reports a OnceKey that names another call, made before with another
 	// payload; nothing happened.
-	ErrKeyTaken = errors.New("the once key names another call")
+	ErrKeyTaken = errors.New("the OnceKey was already used for a different call")
 	// ErrSessionExpired reports that the session ended, and with it all it held.
 	ErrSessionExpired = errors.New("session expired")
 	// ErrOverloaded reports that too much is outstanding on this node, or that a table of
@@ -31,15 +31,15 @@ var (
 	// ErrStale reports that no state in reach is as new as a read demands that may be
 	// answered by an old one. The error is a *StaleError. A read that waits for a quorum
 	// instead may still succeed.
-	ErrStale = errors.New("the replica is out of touch and too old")
+	ErrStale = errors.New("no reachable replica is recent enough")
 	// ErrCompacted reports that a watch, of whatever it is, cannot go on without a gap: the
 	// changes that follow are forgotten. The error is a *CompactedError. Who watches anew gets
 	// the present state first.
-	ErrCompacted = errors.New("the history that was asked for is not there")
+	ErrCompacted = errors.New("the requested history is not available")
 	// ErrSuperseded reports that the node has stopped because another cluster has taken the place of its own.
 	ErrSuperseded = errors.New("the cluster was superseded")
 	// ErrClosed reports that the node was closed.
-	ErrClosed = errors.New("closed")
+	ErrClosed = errors.New("the node, session or handle is closed")
 	// ErrInvalid reports arguments that can never work; nothing was sent.
 	ErrInvalid = errors.New("invalid")
 )
@@ -62,7 +62,7 @@ type CompactedError struct {
 
 // Error says from where on there is history.
 func (e *CompactedError) Error() string {
-	return fmt.Sprintf("%v: it begins after revision %d. Watch anew, from the present state", ErrCompacted, e.Oldest)
+	return fmt.Sprintf("%v: it begins after revision %d. Start a new watch from the present state", ErrCompacted, e.Oldest)
 }
 
 // Is makes the error an ErrCompacted.

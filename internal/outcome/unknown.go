@@ -53,7 +53,7 @@ func OutcomeLost(why error) *UnknownError {
 // Error says why the outcome is not known.
 func (e *UnknownError) Error() string {
 	if e.undone {
-		return fmt.Sprintf("%v: it is undone in the background", e.cause)
+		return fmt.Sprintf("%v: the request is being withdrawn, and you can call again", e.cause)
 	}
 	if errors.Is(e.cause, ErrOutcomeLost) {
 		return fmt.Sprintf("%v: the command was sent and not answered: %v", ErrUnknown, e.cause)

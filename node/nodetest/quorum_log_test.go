@@ -65,7 +65,7 @@ func TestTheLogSaysWhyCallsWait(t *testing.T) {
 		})
 		time.Sleep(2 * time.Minute)
 		require.Equal(t, 1, strings.Count(log.String(), "no quorum"), "%v", &log)
-		require.Contains(t, log.String(), "2 of the 3 voters are not there: n1, n2")
+		require.Contains(t, log.String(), "2 of the 3 voters are down or unreachable: n1, n2")
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

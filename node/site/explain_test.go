@@ -192,7 +192,7 @@ func TestTheWarningAboutAnotherSecretNamesTheFile(t *testing.T) {
 		cfg := nyc.Config(0)
 		cfg.Secret, cfg.SecretFile = "", file
 		require.NoError(t, site.Serve(within(t, 30*time.Second), nyc.Node(0), cfg))
-		_, rest, _ := strings.Cut(logs.String(), "neither lets the other in")
+		_, rest, _ := strings.Cut(logs.String(), "the two nodes refuse each other")
 		line, _, _ := strings.Cut(rest, "\n")
 		require.Contains(t, line, "other.secret", logs.String())
 	})

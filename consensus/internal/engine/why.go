@@ -67,7 +67,7 @@ func (e *Engine) missing() (why, advice string) {
 		why += ": " + blocked
 	}
 	if len(gone) > 0 {
-		why += fmt.Sprintf(": %d of the %d voters are not there: %s", len(gone), len(voters), list(gone))
+		why += fmt.Sprintf(": %d of the %d voters are down or unreachable: %s", len(gone), len(voters), list(gone))
 	}
 	if len(anew) > 0 {
 		why += fmt.Sprintf(": %d of the %d voters came back without their log: %s", len(anew), len(voters), list(anew))
@@ -86,11 +86,11 @@ func (e *Engine) missing() (why, advice string) {
 	anewAdvice += ", then " + confirmAdvice
 	switch {
 	case inMemory && logsLost:
-		return why, ", which a majority must have; they had no data directories, so " + anewAdvice
+		return why, "; a majority of the voters must have the log, and these had no data directories, so " + anewAdvice
 	case inMemory:
 		return why, "; " + e.silenceAdvice() + " first; they have no data directories, so if they have stopped, " + anewAdvice
 	case logsLost:
-		return why, ", which a majority must have: check Dir and the mounts, and start them with their old data directories; " +
+		return why, "; a majority of the voters must have the log, so check Dir and the mounts, and start them with their old data directories; " +
 			"keep all directories, and see node.Recover only if those are lost for good"
 	case e.knownSeats() == nil:
 		return why, "; start every stopped node with its data directory"

@@ -36,7 +36,7 @@ import (
 // Causes of the end of a hold's context.
 var (
 	ErrLost     = errors.New("the hold is lost")
-	ErrReleased = errors.New("the hold was given back")
+	ErrReleased = errors.New("the hold was released")
 	ErrRevoked  = errors.New("the hold was revoked: others get it when it is given back, or at its deadline")
 )
 

@@ -58,7 +58,7 @@ func (r *Request) Check() error {
 		r.Refuse("a TTL is for a session of the hold's own, and another session is given")
 	}
 	if len(r.Label) > maxLabel {
-		r.Refuse("an owner's label has at most %d bytes, this one %d", maxLabel, len(r.Label))
+		r.Refuse("an owner's label has at most %d bytes, but this one has %d", maxLabel, len(r.Label))
 	}
 	if r.fault != nil {
 		return r.fault
@@ -87,7 +87,7 @@ func (r *Request) warnIfShort(k *session.Keeper) {
 // CheckValue refuses a leader's value that is too large.
 func CheckValue(value []byte) error {
 	if len(value) > maxValue {
-		return fmt.Errorf("%w: a leader's value has at most %d bytes, this one %d", consensus.ErrInvalid, maxValue, len(value))
+		return fmt.Errorf("%w: a leader's value has at most %d bytes, but this one has %d", consensus.ErrInvalid, maxValue, len(value))
 	}
 	return nil
 }
@@ -300,7 +300,7 @@ func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint6
 				return command.Result{Code: command.Locked}, nil
 			}
 			// It is in line until that is cancelled, and may be granted before.
-			return command.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
+			return command.Result{}, consensus.Undone(fmt.Errorf("%w while waiting for the holder, at position %d in the queue", context.Cause(ctx), max(place, 1)), errUndone)
 		case <-s.Context().Done():
 			return command.Result{}, fmt.Errorf("%w: %w", errWaited, context.Cause(s.Context()))
 		case <-refusing:

@@ -174,7 +174,7 @@ func Revoke(ctx context.Context, k *session.Keeper, m *command.Revoke) (n int, e
 		return 0, fmt.Errorf("%w: the grace %w", consensus.ErrInvalid, err)
 	}
 	if len(m.Reason) > maxLabel {
-		return 0, fmt.Errorf("%w: a reason has at most %d bytes, this one %d", consensus.ErrInvalid, maxLabel, len(m.Reason))
+		return 0, fmt.Errorf("%w: a reason has at most %d bytes, but this one has %d", consensus.ErrInvalid, maxLabel, len(m.Reason))
 	}
 	duration.WarnerOf(k.Cluster).WarnIfShortButNotNone("the grace of Revoke", time.Duration(m.Grace))
 	res, err := order(ctx, k, command.OpRevoke, m, func(res command.Result) error {

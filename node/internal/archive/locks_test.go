@@ -60,7 +60,7 @@ func TestTheAgeOfABackupDoesNotEndALeaseButAnOperatorCan(t *testing.T) {
 		time.Sleep(15 * time.Minute) // which the next cluster cannot tell from an offset of its clock
 		long := f.single().Mutex("long")
 		_, err := long.TryLock(f.Context())
-		require.ErrorContains(f, err, "kept taken")
+		require.ErrorContains(f, err, "is in its lock delay")
 		require.NoError(f, long.RevokeUnsafe(f.Context(), "its holder has stopped"))
 		_, err = long.TryLock(f.Context())
 		require.NoError(f, err)

@@ -76,7 +76,7 @@ func refused(res command.Result) error {
 		if res.RefusedBy() != command.NoBound {
 			return executor.AtLimit(err)
 		}
-		return err
+		return fmt.Errorf("%w; try again later, add workers or raise MaxReady", err)
 	case command.NotFound:
 		return queuetype.ErrNotFound
 	case command.WindowFull:

@@ -279,7 +279,7 @@ func TestJudgeSaysWhatIsMissing(t *testing.T) {
 	other := func(id uint64) Candidate {
 		return Candidate{Identity{ID: id, Name: fmt.Sprint("n", id), Addr: fmt.Sprint("h", id), Durable: true}, r.Digest(), false}
 	}
-	require.ErrorContains(t, r.judge(nil, time.Hour), "1 of the 3 nodes that founding needs (Expect 3), and Join leads to [h2 h3]")
+	require.ErrorContains(t, r.judge(nil, time.Hour), "1 of the 3 nodes needed to bootstrap (Expect 3), and Join leads to [h2 h3]")
 	require.NoError(t, r.judge([]Candidate{other(2), other(3)}, 0), "all are in sight and this node is the first in order")
 	require.ErrorContains(t, r.judge([]Candidate{other(2), other(3), other(4)}, time.Hour), "Expect is 3")
 	odd := other(2)
@@ -296,7 +296,7 @@ func TestJudgeSaysWhatIsMissing(t *testing.T) {
 	a.Durable = false
 	require.ErrorContains(t, r.judge([]Candidate{a, b}, time.Hour), "3 of the 5", "a node without a directory needs everybody")
 	r.Expect, r.Seeds = 0, nil
-	require.ErrorContains(t, r.judge(nil, time.Hour), "only joins (Expect 0), and Join leads to no other address: do its names resolve?")
+	require.ErrorContains(t, r.judge(nil, time.Hour), "only joins (Expect 0), and Join leads to no other address: list the other nodes in Join")
 }
 
 func TestLateNodesCannotFoundWithoutTheNamedOnes(t *testing.T) {

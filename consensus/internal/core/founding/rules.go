@@ -114,7 +114,7 @@ func (r *Rules) enough(ids []Identity) error {
 		need = r.Expect
 	}
 	if len(ids) < need {
-		return r.lacks("%d of the %d nodes that founding needs (Expect %d), and %s", len(ids), need, r.Expect, r.leads())
+		return r.lacks("%d of the %d nodes needed to bootstrap (Expect %d), and %s", len(ids), need, r.Expect, r.leads())
 	}
 	if _, err := r.Decide(ids); err != nil {
 		return r.lacks("%w", err)
@@ -135,7 +135,7 @@ func (r *Rules) leads() string {
 		return "lan:// has found no other node: check that they have the same secret, and that the network passes multicast"
 	}
 	if len(others) == 0 {
-		return "Join leads to no other address: do its names resolve?"
+		return "Join leads to no other address: list the other nodes in Join, and check that their names resolve"
 	}
 	return fmt.Sprintf("Join leads to %v", others[:min(len(others), 9)])
 }
