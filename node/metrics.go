@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/prom"
@@ -78,7 +77,7 @@ func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
 			m.Samples[0].Value = s.counters.Highest(m.Name, m.Samples[0].Value)
 		}
 	}
-	all.attached(s.counters.Accumulate(series.Collect(n.sessions)), false)
+	all.attached(s.counters.Accumulate(n.hooks.Metrics.Collect()), false)
 	return all, nil
 }
 

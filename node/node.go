@@ -28,7 +28,6 @@ import (
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/membership"
@@ -197,7 +196,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	n.offer(cfg, env)
-	n.host.Add(&attach.Part{Close: series.Attach(n.sessions, n.host.Files.Collect)})
+	n.host.Add(&attach.Part{Close: n.hooks.Metrics.Attach(n.host.Files.Collect)})
 	if n.rules != nil && n.rules.follow != nil {
 		n.rules.follow(n, &cfg)
 	}

@@ -25,7 +25,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/conffile"
@@ -124,7 +123,7 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	h.keys, h.catalog = kv.New(h.keeper, ""), service.Open(n, service.Config{Logger: h.log, Exclusive: true})
 	h.serving, h.stopServing = context.WithCancel(context.Background())
 	stopTokens := h.useTokens(tokens)
-	detach := series.Attach(own, h.collect)
+	detach := host.Hooks.Metrics.Attach(h.collect)
 	part := &attach.Part{BeginLeave: h.deregisterAll, Drain: h.drain, Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
 		h.stopServing()
 		stopTokens()

@@ -35,7 +35,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
@@ -129,7 +129,10 @@ func Open(h Host, cfg Config) *Catalog {
 				c.self = m
 			}
 		}
-		detach := series.Attach(kv.KeeperOf(c.keys), c.metrics)
+		detach := func() {}
+		if keeper := kv.KeeperOf(c.keys); keeper != nil {
+			detach = hooks.Of(keeper.Cluster).Metrics.Attach(c.metrics)
+		}
 		leave := c.joinSiblings()
 		c.tasks.Go(func() { defer detach(); defer leave(); c.followGossip() })
 	}

@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
@@ -157,7 +155,7 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 	g.host.Transport.Answer(methodLoop, g.answerLoop)
 	g.host.Transport.Handle(transport.ClassSite, func(ctx context.Context, from transport.Peer, s *transport.Stream) { g.serveNode(ctx, from, s) })
 	g.tasks.Go(g.monitor)
-	defer series.Attach(kv.KeeperOf(g.node.KV("")), g.metrics)()
+	defer g.host.Hooks.Metrics.Attach(g.metrics)()
 
 	log := g.log
 	if c.SecretFile != "" { // for the warning about a gateway that has another secret

@@ -15,7 +15,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -137,7 +136,7 @@ func (m *mirror) run(ctx context.Context) error {
 	if err := m.load(ctx); err != nil {
 		return err
 	}
-	defer series.Attach(kv.KeeperOf(m.local), m.metrics)()
+	defer m.remote.client.dir.host.Hooks.Metrics.Attach(m.metrics)()
 	genesis, err := m.remote.genesis(ctx) // the Remote keeps to the cluster that answers here
 	if err != nil {
 		return err

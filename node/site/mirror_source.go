@@ -13,7 +13,6 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -184,7 +183,8 @@ func (m *mirror) refuse(ctx context.Context, source sourceID) error {
 			return err
 		}
 	}
-	dir, detach := m.remote.client.dir, series.Attach(kv.KeeperOf(m.local), m.metrics)
+	dir := m.remote.client.dir
+	detach := dir.host.Hooks.Metrics.Attach(m.metrics)
 	if !dir.spawn(func() { defer detach(); wait.Sleep(dir.ctx, refusalLinger) }) {
 		detach()
 	}

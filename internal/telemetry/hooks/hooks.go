@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
@@ -37,6 +38,9 @@ type Config struct {
 // Set is the observers of one node.
 type Set struct {
 	duration.Warner
+
+	// Metrics has the sources of Node.Metrics in the packages that build on the node.
+	Metrics series.Sources
 
 	cfg                               Config
 	locks, submits, attempts, leaders bool // some element of cfg.Hooks has that hook

@@ -1,5 +1,6 @@
 // Package series carries the metrics of packages that build on a node, such as service and site,
-// to Node.Metrics. Package node does not import those packages, so they attach a [Source] here.
+// to Node.Metrics. Package node does not import those packages, so they attach a [Source] to the
+// node's hooks.Set.
 package series
 
 // ID is the index of a metric in [Families].
@@ -93,15 +94,4 @@ type Sample struct {
 	ID     ID
 	Labels []string
 	Value  float64
-}
-
-// Collect returns the samples of a node, sorted by metric and labels.
-func Collect(node Node) []Sample {
-	attached.mu.Lock()
-	collect := attached.collect
-	attached.mu.Unlock()
-	if collect == nil {
-		return nil
-	}
-	return collect(node)
 }

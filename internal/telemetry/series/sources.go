@@ -2,6 +2,7 @@ package series
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 )
@@ -15,44 +16,36 @@ type Add func(id ID, value float64, labels ...string)
 // Source reports its current values. It must not wait for the network.
 type Source func(Add)
 
-// Node identifies a node. It is its *session.Keeper, which kv.KeeperOf returns and which this package
-// may not import.
-type Node interface{ Closed() <-chan struct{} }
-
-var attached struct {
-	mu      sync.Mutex
-	sources map[*Source]Node
-	collect func(Node) []Sample // set by Attach, so that other programs do not link it
+// Sources holds the sources of one node. The zero value is ready to use.
+type Sources struct {
+	mu  sync.Mutex // guards all
+	all map[*Source]bool
 }
 
-// Attach adds a source to a node's metrics until detach is called.
-func Attach(node Node, source Source) (detach func()) {
-	attached.mu.Lock()
-	defer attached.mu.Unlock()
-	if attached.sources == nil {
-		attached.sources, attached.collect = map[*Source]Node{}, collect
+// Attach adds a source until detach is called.
+func (s *Sources) Attach(source Source) (detach func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[*Source]bool{}
 	}
-	attached.sources[&source] = node
+	s.all[&source] = true
 	return func() {
-		attached.mu.Lock()
-		defer attached.mu.Unlock()
-		delete(attached.sources, &source)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.all, &source)
 	}
 }
 
-func collect(node Node) []Sample {
-	var sources []Source
-	attached.mu.Lock()
-	for source, owner := range attached.sources {
-		if owner == node {
-			sources = append(sources, *source)
-		}
-	}
-	attached.mu.Unlock()
+// Collect returns the samples of all sources, sorted by metric and labels.
+func (s *Sources) Collect() []Sample {
+	s.mu.Lock()
+	sources := slices.Collect(maps.Keys(s.all))
+	s.mu.Unlock()
 
 	var all []Sample
 	for _, source := range sources {
-		source(func(id ID, value float64, labels ...string) { all = append(all, Sample{id, labels, value}) })
+		(*source)(func(id ID, value float64, labels ...string) { all = append(all, Sample{id, labels, value}) })
 	}
 	return merge(all)
 }

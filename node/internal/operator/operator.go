@@ -9,8 +9,8 @@ import (
 	"github.com/clatter-go/clatter/membership"
 )
 
-// ObserveFunc takes the place of membership.Start, and returns a List of membership.Observe. It is a
-// function so that only programs that observe contain the code for it.
+// ObserveFunc takes the place of membership.Start, and returns a List of membership.Observe. It may
+// wait for the first contact, so that the rest of the node starts with the members known.
 type ObserveFunc func(context.Context, membership.Config) (*membership.List, error)
 
 type observerKey struct{}
