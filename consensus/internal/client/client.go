@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -57,11 +58,11 @@ type Client struct {
 	lingerTimer *time.Timer
 
 	// Holding writes back: see gate.go.
-	gates       [flow.Lines]gate // that of flow.Prompt stays empty
-	backlog     Backlog
-	nextWarning time.Duration
-	abandoned   map[uint64]*call // writes that were given up and that the link has yet to answer
-	strays      bool             // the leader may still have such writes from an earlier link
+	gates     [flow.Lines]gate // that of flow.Prompt stays empty
+	backlog   Backlog
+	warned    throttle.Log
+	abandoned map[uint64]*call // writes that were given up and that the link has yet to answer
+	strays    bool             // the leader may still have such writes from an earlier link
 
 	// Letting leases overtake: see overtake.go.
 	reviewed       uint64 // last, at the previous review

@@ -155,14 +155,9 @@ func (c *Client) longestHeld(now time.Duration) (longest time.Duration) {
 // warnOfBacklog logs that writes have waited long, at most once in heldWarnEvery.
 func (c *Client) warnOfBacklog() {
 	c.mu.Lock()
-	now := c.now()
-	waited, backlog := c.longestHeld(now), c.backlog
-	due := waited >= heldWarnAfter && now >= c.nextWarning
-	if due {
-		c.nextWarning = now + heldWarnEvery
-	}
+	waited, backlog := c.longestHeld(c.now()), c.backlog
 	c.mu.Unlock()
-	if due {
+	if waited >= heldWarnAfter && c.warned.Allow("", heldWarnEvery) {
 		c.cfg.Logger.Warn("consensus: writes are held back because the cluster applies them more slowly than this node makes them: "+
 			"write less at once, or run 'clatter doctor' to see whether a voter is slow",
 			"calls", backlog.Calls, "bytes", backlog.Bytes, "waited", waited.Round(time.Millisecond))
