@@ -26,6 +26,9 @@ func Check(ctx context.Context, k *KV, fn func(*Tx) error) error {
 	for {
 		tx := c.begin(ctx)
 		txn, err := tx.run(fn, &request{free: true})
+		if err == nil {
+			err = k.requireVersion(ctx, txn)
+		}
 		if err != nil || len(txn.Checks) == len(tx.reads) {
 			return c.explain(ctx, err)
 		}

@@ -134,6 +134,7 @@ func TestBelowVersion4ATTLIsExtendedButNeitherReadNorKept(t *testing.T) {
 		require.ErrorIs(t, second(k.TTL(ctx, "k")), consensus.ErrVersion)
 		require.ErrorIs(t, second(k.Put(ctx, "k", nil, kv.KeepTTL())), consensus.ErrVersion)
 		require.ErrorIs(t, second(kv.MapOf[int](k).Update(ctx, "n", func(*int) error { return nil }, kv.KeepTTL())), consensus.ErrVersion)
+		require.ErrorIs(t, kv.Check(ctx, k, func(tx *kv.Tx) error { tx.Put("k", nil, kv.KeepTTL()); return nil }), consensus.ErrVersion)
 		time.Sleep(2 * time.Second)
 		require.Equal(t, "v", value(t, k, "k"))
 	})
