@@ -61,6 +61,11 @@ func TestDeletePrefixSparesOtherKeysAndThoseOfTheLibrary(t *testing.T) {
 	})
 }
 
+// unawareHold does not notice that it has ended, so only the cluster can refuse it.
+type unawareHold struct{ guard consensus.Guard }
+
+func (h unawareHold) Guard() consensus.Guard { return h.guard }
+
 func TestDeletePrefixNeedsItsGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, n := t.Context(), nodetest.New(t, 1).Node(0)
@@ -69,7 +74,7 @@ func TestDeletePrefixNeedsItsGuard(t *testing.T) {
 		require.NoError(t, err)
 		fillPrefix(t, k, "a", 2)
 		fillPrefix(t, k, "b", 3)
-		guard := kv.Guard(h)
+		guard := kv.Guard(unawareHold{h.Guard()})
 		require.NoError(t, second(k.DeletePrefix(ctx, "a", guard)))
 		require.NoError(t, h.Unlock(ctx))
 		require.ErrorIs(t, second(k.DeletePrefix(ctx, "b", guard)), lock.ErrStaleToken)
