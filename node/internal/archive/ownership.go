@@ -16,6 +16,7 @@ var errConflict = errors.New("another cluster of the same name owns the backup s
 
 // survey lists the folder, and checks that it belongs to this group. With mayClaim, an empty one does.
 func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (catalog, error) {
+	before := a.known().newest.name
 	c, err := a.folder.list(ctx)
 	if err != nil {
 		return c, err
@@ -37,7 +38,11 @@ func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (c
 		err = errors.New("the backup store has no files of this cluster: check that all voters and standbys share one store, and read the leader's log")
 	}
 	a.update(func(s *state) {
-		s.owner, s.newest = own, file{}
+		s.owner = own
+		if s.newest.name != before { // a backup was saved meanwhile, which the listing may lack
+			return
+		}
+		s.newest = file{}
 		if i := slices.IndexFunc(c.backups, func(f file) bool { return f.cluster == cluster }); i >= 0 {
 			s.newest = c.backups[i]
 		} else {

@@ -128,3 +128,32 @@ func TestTheLastVerifiedBackupIsNotPruned(t *testing.T) {
 		require.Contains(f, f.store.backups(), a.Status().Verified)
 	})
 }
+
+// lateListings is a store whose listings are up to three seconds old when they arrive.
+type lateListings struct {
+	*memStore
+	calls atomic.Int64
+}
+
+func (s *lateListings) List(ctx context.Context, folder string) ([]backup.Object, error) {
+	defer time.Sleep(time.Duration(s.calls.Add(1)%7) * 500 * time.Millisecond)
+	return s.memStore.List(ctx, folder)
+}
+
+func TestAListingFromBeforeABackupDoesNotHideIt(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		a := archive.Start(archive.Config{
+			Store: &lateListings{memStore: f.store}, Interval: 5 * time.Second, Keep: backup.Retention{Last: 3}, Cluster: "shop", Node: "n0",
+			Secrets: func() [][]byte { return [][]byte{[]byte("secret")} }, Replica: new(faultyBuild), Logger: slog.New(slog.DiscardHandler),
+		})
+		defer a.Close()
+		var newest string
+		for range 1000 {
+			time.Sleep(250 * time.Millisecond)
+			now := a.Status().Newest
+			require.GreaterOrEqual(f, now, newest)
+			newest = now
+		}
+		require.NotEmpty(f, newest)
+	})
+}
