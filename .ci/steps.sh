@@ -13,10 +13,9 @@ fail() {
 command -v go >/dev/null || fail "Go 1.26 or newer is not installed"
 
 # run_steps runs the steps in its arguments, or else all of $steps. A failure does not stop
-# the later steps, so one run reports everything. The last line names the steps that failed or were
-# skipped, including those skipped by a run inside a step.
+# the later steps, so one run reports everything. The last line names the steps that failed.
 run_steps() {
-	local name began spent status result summary=() failed=() skipped=() note=
+	local name began spent status result summary=() failed=()
 	[ $# != 0 ] || set -- "${steps[@]}"
 	for name; do
 		[[ " ${steps[*]} " == *" $name "* ]] || fail "unknown step '$name'; usage: $0 [STEP]...; the steps are: ${steps[*]}"
@@ -30,16 +29,11 @@ run_steps() {
 		set +e # inside a condition or before ||, set -e would have no effect on the step
 		(
 			set -e
-			export CI_SKIPPED=$tmp/skipped
 			"step_${name//-/_}"
 		)
 		status=$?
 		set -e
 		result=ok
-		if [ -s "$tmp/skipped" ]; then
-			mapfile -t -O ${#skipped[@]} skipped <"$tmp/skipped"
-			[ "${skipped[-1]}" = "$name" ] && result=skipped || result=partial
-		fi
 		[ $status = 0 ] || { result=FAILED && failed+=("$name"); }
 		times >>"$tmp/.times" # every second line has the processor time of this shell's children
 		spent=$(awk -F '[ms ]+' 'NR % 2 == 0 { t = 60 * ($1 + $3) + $2 + $4 - t } END { print int(t) }' "$tmp/.times")
@@ -49,21 +43,8 @@ run_steps() {
 	done
 	echo "=== summary"
 	printf '%s\n' "${summary[@]}"
-	if [ ${#skipped[@]} != 0 ]; then
-		note="; NOT RUN, because there is no ../shared: ${skipped[*]}"
-		printf '%s\n' "${skipped[@]}" >>"${CI_SKIPPED:-/dev/null}"
-	fi
-	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s$note; to repeat: ${sample:+CI_SAMPLE=$sample }$0 ${failed[*]}"
-	if [ -n "$note" ]; then echo "ci: incomplete after $SECONDS s, no step failed$note"; else echo "ci: all green in $SECONDS s"; fi
-}
-
-# need_shared ends the step as skipped if there is no ../shared at all. If the directory
-# exists, a missing script in it is a failure.
-need_shared() {
-	[ ! -e ../shared ] && [ ! -L ../shared ] || return 0
-	echo "skipped: there is no ../shared beside this checkout"
-	echo "$name" >>"$CI_SKIPPED"
-	exit 0
+	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s; to repeat: ${sample:+CI_SAMPLE=$sample }$0 ${failed[*]}"
+	echo "ci: all green in $SECONDS s"
 }
 
 apt_install() {

@@ -44,9 +44,9 @@ jobs:
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
       - shell: bash
         run: ${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/log"
-      - name: Report failed and skipped steps
+      - name: Report failed steps
         if: ${{ !cancelled() }}
-        run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY" | sed -n '/NOT RUN/s/^/::warning::/p'
+        run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY"
       - name: Keep soak histories and fuzz inputs
         if: ${{ failure() }}
         uses: actions/upload-artifact@v4
