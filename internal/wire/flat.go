@@ -43,7 +43,10 @@ func FlatOf(t reflect.Type) *Flat {
 	default:
 		return nil
 	}
-	// This finds options for the whole struct, and encoders that the program has registered with msgpack.
+	if hasRegisteredCodec(t) {
+		return nil
+	}
+	// This finds options for the whole struct.
 	zero := reflect.New(t)
 	want, err := Marshal(zero.Interface())
 	if got, _ := f.Marshal(zero.Elem()); err != nil || !bytes.Equal(got, want) {

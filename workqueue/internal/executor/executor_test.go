@@ -356,11 +356,11 @@ func TestALeashIsAContext(t *testing.T) {
 	require.ErrorIs(t, context.Cause(l), queuetype.ErrCancelled)
 	require.ErrorIs(t, context.Cause(child), queuetype.ErrCancelled)
 	require.ErrorIs(t, l.Err(), context.Canceled)
-	l.end()
+	l.end(l.pool.ctx)
 	require.ErrorIs(t, context.Cause(l), queuetype.ErrCancelled, "the first cause stays")
 
 	for _, l := range []*leash{fresh(), fresh()} {
-		if l.end(); l.Err() == nil {
+		if l.end(l.pool.ctx); l.Err() == nil {
 			t.Error("it outlives its handler")
 		}
 		<-l.Done()

@@ -45,8 +45,14 @@ func (l *lazyContext) value(parent context.Context, key any) any {
 	return parent.Value(key) // values outlive the attempt
 }
 
+// String keeps package fmt from reading fields that other goroutines write.
+func (l *lazyContext) String() string { return "workqueue.attempt" }
+
 // end ends the context when the handler has returned.
-func (l *lazyContext) end() {
+func (l *lazyContext) end(parent context.Context) {
+	if parent.Err() != nil && l.own.Load() == nil { // the handler may have seen the parent's cause, which must stay
+		l.adopt(context.WithCancelCause(parent))
+	}
 	if !l.own.CompareAndSwap(nil, over) {
 		l.own.Load().cancel(nil)
 	}

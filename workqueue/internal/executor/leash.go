@@ -59,7 +59,7 @@ func (w *worker) tie(j *Job) context.Context {
 // untie ends the ctx that tie returned.
 func (w *worker) untie() {
 	if l := w.leash.Load(); l != nil {
-		l.end()
+		l.end(l.pool.ctx)
 	}
 }
 

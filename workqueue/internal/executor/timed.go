@@ -47,7 +47,7 @@ func (t *Timed) Stop() {
 		close(a.returned)
 		<-a.watched
 	}
-	t.end()
+	t.end(t.parent)
 }
 
 func (a *alarm) ring() {

@@ -1,0 +1,41 @@
+package wire
+
+import (
+	"bytes"
+	"reflect"
+	"runtime"
+	"strings"
+
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+// hasRegisteredCodec reports whether the program has given msgpack.Register a function for t or for the
+// type of a field. The registry cannot be queried, and such a function may change only some values.
+// So this encodes and decodes the zero value, and looks at who writes and reads the bytes.
+func hasRegisteredCodec(t reflect.Type) (found bool) {
+	defer func() { found = recover() != nil || found }()
+	var spy callerSpy
+	zero := reflect.New(t).Interface()
+	return msgpack.NewEncoder(&spy).Encode(zero) != nil || msgpack.NewDecoder(&spy).Decode(zero) != nil || spy.foreign
+}
+
+// callerSpy is a buffer that notes whether code outside msgpack has used it.
+type callerSpy struct {
+	bytes.Buffer
+	foreign bool
+}
+
+func (s *callerSpy) Write(p []byte) (int, error) { s.note(); return s.Buffer.Write(p) }
+func (s *callerSpy) WriteByte(c byte) error      { s.note(); return s.Buffer.WriteByte(c) }
+func (s *callerSpy) ReadByte() (byte, error)     { s.note(); return s.Buffer.ReadByte() }
+
+func (s *callerSpy) note() {
+	const own = 3 // runtime.Callers, note, and the method that called it
+	stack := make([]uintptr, 64)
+	frames := runtime.CallersFrames(stack[:runtime.Callers(own, stack)])
+	frame, _ := frames.Next()
+	for strings.HasPrefix(frame.Function, "github.com/vmihailenco/msgpack/") {
+		frame, _ = frames.Next()
+	}
+	s.foreign = s.foreign || !strings.HasSuffix(frame.Function, "/wire.hasRegisteredCodec")
+}
