@@ -17,8 +17,8 @@
 // order that each round reverses, so that noise on the machine affects all alike. A ratio compares two
 // results of the same round. Tables go to standard output, and single measurements to standard error.
 //
-// The README's rows get all rounds and the full time. So that the whole page takes about a quarter of
-// an hour, its other rows get at most two rounds and two fifths of the time, and some peers get fewer
+// The rows of the README and the chart get all rounds and the full time. So that the whole page takes under
+// twenty minutes, its other rows get at most two rounds and two fifths of the time, and some peers get fewer
 // rounds. A row that -rows names, and a peer that -peers names, are not shortened in this way.
 //
 // Every system that is compared has three application processes, over which the callers are spread
@@ -52,8 +52,8 @@
 //     Locks are redsync, which polls.
 //   - asynq has such a Redis server, and River one PostgreSQL server. Both poll more often than by
 //     default. As with clatter, each application process submits tasks and has 64 handlers. clatter and
-//     River keep finished tasks, and asynq deletes them. River records ends by a timer, which adds a
-//     fraction of a second to a measurement.
+//     River keep finished tasks, and asynq deletes them. River records ends by a timer, which steady
+//     work never waits for, so the time of every system runs until its last handler.
 //
 // Only clatter has AsyncUnlock, so those rows show the peers' results from the plain lock rows.
 //

@@ -49,7 +49,7 @@ func run(ctx context.Context) error {
 	publishing := flag.Bool("publish", false, "save the results in "+resultsFile+", and rewrite the pages and the chart")
 	resume := flag.Bool("resume", false, "with -publish: keep the saved results, and measure only what failed or is missing")
 	redraw := flag.Bool("redraw", false, "rewrite the pages and the chart from "+resultsFile+", and exit")
-	flag.DurationVar(&s.Time, "time", 2500*time.Millisecond, "length of one measurement under load; \"page\" gives two fifths of it to the rows outside the README")
+	flag.DurationVar(&s.Time, "time", 2500*time.Millisecond, "length of one measurement under load; \"page\" gives two fifths of it to the rows outside the README and the chart")
 	flag.IntVar(&s.Kills, "kills", 1, "leaders to kill in each round of the failover row")
 	flag.StringVar(&s.Profile, "cpuprofile", "", "write a CPU profile of each row to files with this `prefix`")
 	flag.Parse()

@@ -34,7 +34,8 @@ func (rec *record) headlineMethod() string {
 		return "These are medians of " + rounds + ", with all members in one process except for failover.\n"
 	}
 	return "These are medians of " + rounds + ", in which the systems take turns. The callers are spread over three processes. With clatter and etcd, each of those\n" +
-		"embeds one member; Redis, asynq's Redis and River's PostgreSQL are single servers. A task counts when it has finished, and its p99 is that of the submit.\n"
+		"embeds one member; Redis, asynq's Redis and River's PostgreSQL are single servers. A single caller is at the leader.\n" +
+		"A task counts when its handler has run, and its p99 is that of the submit.\n" + rec.failures()
 }
 
 // describe says where and how the run took place, and what failed in it.

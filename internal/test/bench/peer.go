@@ -40,7 +40,7 @@ var peers = []peer{
 		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "dragonboat", module: "github.com/lni/dragonboat/v4", rounds: briefRounds,
+		name: "dragonboat", module: "github.com/lni/dragonboat/v4",
 		about: "3 embedded hosts, plain TCP, a map as the state machine, no snapshots", join: joinDragonboat,
 		groups: []string{"write", "read", "read-leader", "watch", "start", "failover"},
 	},

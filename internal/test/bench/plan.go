@@ -12,7 +12,7 @@ import (
 type plan struct {
 	rows  []row
 	peers []peer   // clatter first
-	brief []string // the rows that only "page" selects and that are not in the README
+	brief []string // the rows that only "page" selects and that are in neither the README nor the chart
 }
 
 // A brief row has at most briefRounds rounds, and briefTime of the time.
@@ -40,7 +40,10 @@ func (p *plan) selectRows(names []string) error {
 		if named(r.name) || r.headline && (slices.Contains(names, "readme") || slices.Contains(names, "page")) {
 			p.rows = append(p.rows, r)
 		} else if !r.extra && slices.Contains(names, "page") {
-			p.rows, p.brief = append(p.rows, r), append(p.brief, r.name)
+			p.rows = append(p.rows, r)
+			if !slices.Contains(split(chartRows), r.name) {
+				p.brief = append(p.brief, r.name)
+			}
 		}
 	}
 	for _, name := range names {

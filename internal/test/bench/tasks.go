@@ -16,7 +16,7 @@ const (
 
 var payload = []byte(strings.Repeat("0123456789", 10)) // text, so that JSON does not widen it
 
-// durableTasks measures how many tasks a second go from a submit to their recorded end, and the
+// durableTasks measures how many tasks a second go from a submit to their handler, and the
 // latency of a submit. A system that accepts tasks faster than it finishes them would build any backlog
 // in a fixed time. So the passes have a fixed number of tasks, and two passes of warm-up find the number
 // that lasts about -time. A pass that turns out much shorter is repeated with more.
@@ -44,13 +44,13 @@ func durableTasks(ctx context.Context, b *bench) error {
 		if pass < warmUps {
 			length /= 4
 		}
-		// By l.rate, a store that records ends by a timer would look slow in a short pass, and get another short one.
 		tasks = max(submitters, int(float64(l.Operations)*length.Seconds()/handling.Seconds()))
 	}
 }
 
 // taskPass runs from the first submit until the store says that no task is unfinished. handling is
-// the part of that until the last handler ran.
+// the part of that until the last handler ran. The rate counts only that part, because a store that
+// records ends by a timer would otherwise look slow in a short pass.
 func (b *bench) taskPass(ctx context.Context, d *deployment, tasks int) (l load, handling time.Duration, err error) {
 	shares, began := spread("", submitters, len(d.apps)), time.Now()
 	tallies, err := askAll[Tally](ctx, d.apps, "Submit", func(i int) Submits {
@@ -70,13 +70,13 @@ func (b *bench) taskPass(ctx context.Context, d *deployment, tasks int) (l load,
 				return load{}, 0, err
 			}
 		}
-		l.rate = float64(l.Operations) / time.Since(began).Seconds()
 		handled, err := askAll[int](ctx, d.apps, "Handled", nothing, 0)
 		for _, n := range handled {
 			unhandled -= n
 		}
 		if unhandled == 0 && handling == 0 {
 			handling = time.Since(began)
+			l.rate = float64(l.Operations) / handling.Seconds()
 		}
 		if err == nil && unhandled < 0 {
 			err = fmt.Errorf("%d tasks ran twice", -unhandled)
