@@ -48,6 +48,6 @@ func Example() {
 	err = r.Into(&small)
 	fmt.Println(r.State, r.Attempts, small, err)
 	// Output:
-	// true submit to "thumbnails": duplicate task: one with the same key was submitted before
+	// true submit to "thumbnails": duplicate task
 	// done 1 small cat.png <nil>
 }

@@ -18,7 +18,7 @@ import (
 
 // Errors to test for.
 var (
-	ErrNoLeader    = errors.New("there is no leader")
+	ErrNoLeader    = errors.New("nobody leads")
 	ErrNoCandidate = hold.ErrNoCandidate // the node does not stand in line
 )
 

@@ -41,5 +41,5 @@ func Example() {
 	// Output:
 	// epoch 1: ask 10.0.0.7:9000
 	// <nil>
-	// election "compactor": there is no leader
+	// election "compactor": nobody leads
 }

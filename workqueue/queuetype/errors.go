@@ -9,7 +9,7 @@ import (
 
 var (
 	// ErrDuplicate reports that the unique key is taken; the id returned with it is that of the task that has it.
-	ErrDuplicate = errors.New("duplicate task: one with the same key was submitted before")
+	ErrDuplicate = errors.New("duplicate task")
 	// ErrFull reports that a queue has reached MaxReady, or that another bound of the
 	// queues is reached: the text says which; nothing was submitted.
 	ErrFull = errors.New("queue is full")
