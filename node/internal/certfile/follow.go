@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/clatter-go/clatter/internal/display"
@@ -63,6 +64,9 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 	var current atomic.Pointer[tls.Config]
 	current.Store(&tls.Config{Certificates: base.Certificates, RootCAs: base.RootCAs})
 	ownRoots := !from.roots.Equal(base.RootCAs)
+	// A node need not trust its own issuer. If it does at first, all later files must.
+	leaf := base.Certificates[0].Leaf
+	trusted := verify(base, time.Now()) == nil || verify(base, leaf.NotAfter) == nil
 	apply := func(next *tls.Config) error {
 		if ownRoots {
 			next.RootCAs = base.RootCAs
@@ -72,8 +76,7 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 		} else if certified != wire.Name {
 			return fmt.Errorf("the certificate is of %s, and this node is %s", display.Quote(certified), display.Quote(wire.Name))
 		}
-		// A node need not trust its own issuer, so the check applies only if the current files pass it.
-		if err := verify(next); err != nil && verify(current.Load()) == nil {
+		if err := verify(next, time.Now()); err != nil && trusted {
 			cause, _, _ := strings.Cut(err.Error(), ": current time") // a text that changes would be logged at every poll
 			return errors.New("a peer with the same authorities would refuse the certificate: " + cause)
 		}
@@ -86,8 +89,8 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 	return from.file.Follow(files, name, wire.Logger, apply)
 }
 
-// verify checks the certificate of c against its authorities, for both ends of a connection.
-func verify(c *tls.Config) error {
+// verify checks the certificate of c against its authorities at a time, for both ends of a connection.
+func verify(c *tls.Config, at time.Time) error {
 	own, intermediates := c.Certificates[0], x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
 		cert, err := x509.ParseCertificate(der)
@@ -97,7 +100,7 @@ func verify(c *tls.Config) error {
 		intermediates.AddCert(cert)
 	}
 	as := func(usage x509.ExtKeyUsage) error {
-		_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
+		_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage}})
 		return err
 	}
 	return cmp.Or(as(x509.ExtKeyUsageServerAuth), as(x509.ExtKeyUsageClientAuth))

@@ -234,3 +234,18 @@ func TestAuthoritiesThatTheProgramHasAddedSurviveAReload(t *testing.T) {
 		require.NoError(t, reconnect(t, c))
 	})
 }
+
+func TestRefusedFilesStayRefusedWhenTheGoodCertificateExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, other := newAuthority(t, "ca"), newAuthority(t, "other")
+		v := newVolume(t, ca.issue(t, "n0", 0, time.Minute))
+		var log logtest.Buffer
+		c := startPair(t, &log, v.config(t), newVolume(t, ca.issue(t, "n1", 0, time.Hour)).config(t))
+		v.publish(t, other.issue(t, "n0", 0, time.Hour).trusting(ca.pem))
+		time.Sleep(settle)
+		require.Contains(t, problemOf(t, c.Node(0)), "unknown authority")
+		time.Sleep(time.Minute) // no file changes
+		require.Error(t, reconnect(t, c), "the node is cut off")
+		require.Contains(t, problemOf(t, c.Node(0)), "unknown authority")
+	})
+}
