@@ -225,7 +225,7 @@ func TestEveryQueryHasAVerdict(t *testing.T) {
 		if !known {
 			verdict = "refused"
 		}
-		assert.Equal(t, verdict, describe(EncodedQuery(command.Encode(&q))), "query %d", i)
+		assert.Equal(t, verdict, describe(Query(&q)), "query %d", i)
 	}
 	assert.Equal(t, "read queue*", describe(Query(&command.Query{Kind: command.QueryTask})))
 	assert.Empty(t, describe(Query(&command.Query{Kind: command.QueryKey})))
@@ -311,7 +311,9 @@ func FuzzACommandChangesOnlyWhatItNames(f *testing.F) {
 	f.Add(uint8(command.OpTxn), command.Encode(&command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "p"}, {Kind: command.KeyAppend, Key: "s/"}}}))
 	f.Add(uint8(command.OpAcquire), command.Encode(&command.Acquire{Space: command.SpaceElection, Name: "e"}))
 	f.Fuzz(func(t *testing.T, op uint8, body []byte) {
-		_, _ = EncodedQuery(body)
+		if q := new(command.Query); command.Decode(body, q) == nil {
+			_, _ = Query(q)
+		}
 		_, _ = Command(body, version.First)
 		state := machine.New()
 		apply := func(index uint64, cmd []byte) command.Outcome {

@@ -2,15 +2,6 @@ package permit
 
 import "github.com/clatter-go/clatter/internal/command"
 
-// EncodedQuery describes an encoded [command.Query].
-func EncodedQuery(raw []byte) (Request, error) {
-	var q command.Query
-	if command.Decode(raw, &q) != nil {
-		return Request{}, ErrUnknown
-	}
-	return Query(&q)
-}
-
 // Query describes a read.
 func Query(q *command.Query) (Request, error) {
 	r := Request{Query: q.Kind}
