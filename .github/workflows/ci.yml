@@ -39,3 +39,22 @@ jobs:
       - name: Report failed steps
         if: ${{ !cancelled() }}
         run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY"
+
+  # A push may hold several commits, so each runs all three parts of the step race.
+  race:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        sample: [0, 1, 2]
+    container:
+      image: golang:1.26-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: chown -R "$(id -u)" .
+      - run: CI_SAMPLE=${{ matrix.sample }} .ci/run race

@@ -107,10 +107,6 @@ func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 		write("go.mod", readFile(t, filepath.Join(r.dir, "go.mod")))
 		write("go.sum", append(readFile(t, filepath.Join(r.dir, "go.sum")), readFile(t, filepath.Join(checkout.dir, "go.sum"))...))
 		run(t, "go", "-C", user, "mod", "edit", "-module", "user", "-require", module+"@v0.0.0", "-replace", module+"="+checkout.dir)
-		if testing.Short() {
-			require.Contains(t, run(t, "go", "-C", user, "list", "-mod=mod", "-buildvcs=false", "-export", "-test", "./..."), "user/node.test")
-		} else {
-			require.Contains(t, run(t, "go", "-C", user, "test", "-mod=mod", "-vet=off", "-count=1", "-timeout=5m", "-v", "-run=^Example", "./..."), "--- PASS: Example")
-		}
+		require.Contains(t, run(t, "go", "-C", user, "test", "-mod=mod", "-vet=off", "-ldflags=-w", "-count=1", "-timeout=5m", "-v", "-run=^Example", "./..."), "--- PASS: Example")
 	})
 }

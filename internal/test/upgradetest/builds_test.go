@@ -82,15 +82,24 @@ func slow(t *testing.T) {
 	t.Parallel()
 }
 
-// eachRelease runs a test for each release in parallel, or with -short for the newest only.
+// eachRelease is everyRelease, or with -short for the newest only.
 func eachRelease(t *testing.T, test func(*testing.T, *build)) {
-	for _, r := range releases {
-		if r == newest() || !testing.Short() {
-			t.Run(r.name, func(t *testing.T) {
-				t.Parallel()
-				test(t, r)
-			})
-		}
+	if testing.Short() {
+		forBuilds(t, []*build{newest()}, test)
+		return
+	}
+	everyRelease(t, test)
+}
+
+// everyRelease runs a test for each release in parallel.
+func everyRelease(t *testing.T, test func(*testing.T, *build)) { forBuilds(t, releases, test) }
+
+func forBuilds(t *testing.T, builds []*build, test func(*testing.T, *build)) {
+	for _, r := range builds {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
 	}
 }
 
