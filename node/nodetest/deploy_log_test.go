@@ -19,7 +19,7 @@ func TestTheLogNamesAMistakeInARestartOnce(t *testing.T) {
 	t.Parallel()
 	for want, mistake := range map[string]func(*node.Config){
 		"not ready because redundancy is missing": func(c *node.Config) { c.Dir = "" },
-		"has a different secret: neither": func(c *node.Config) {
+		"has a different secret: the two nodes": func(c *node.Config) {
 			c.Secret, c.Join, c.Dir, c.Expect = strings.Repeat("x", 32), c.Join[:1], "/new", 0
 		},
 		`prefix: use host:port"`: func(c *node.Config) { c.Join, c.Dir, c.Expect = []string{"n1=" + c.Join[0]}, "/new", 0 },

@@ -54,6 +54,12 @@ func (c *call) send(tasks []*task) ([]workqueue.TaskID, error) {
 			}
 			return nil
 		})
+	case len(tasks) > 1 && !slices.ContainsFunc(tasks, func(x *task) bool { return len(x.opts) > 0 }):
+		var payloads []int
+		for _, x := range tasks {
+			payloads = append(payloads, x.payload)
+		}
+		ids, err = c.handle.SubmitSlice(c.ctx, payloads, first.onceKey()...)
 	case len(tasks) > 1:
 		ids, err = c.handle.SubmitAll(c.ctx, func(yield func(int, []workqueue.TaskOption) bool) {
 			for i := 0; i < len(tasks) && yield(tasks[i].payload, tasks[i].opts); i++ {
