@@ -58,7 +58,7 @@ const (
 // goroutine of its own encodes and writes the view.
 func (s *snapshotter) consider(v *Voter, entries int) {
 	s.since += entries
-	size := v.machine.Size() // the applier alone changes it
+	size := v.stateSize()
 	shrunk := s.shrink.observe(config.RetentionOf(v.cfg), size, entries)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,6 +94,14 @@ func (s *snapshotter) consider(v *Voter, entries int) {
 	})
 }
 
+// stateSize returns the size of the machine. Even the applier needs the lock for that, because a
+// backup sets the history aside while it freezes the machine.
+func (v *Voter) stateSize() int64 {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.machine.Size()
+}
+
 // due reports whether enough has happened since the last snapshot. s.mu is held.
 func (s *snapshotter) due(v *Voter) bool {
 	return s.replaysLong() ||
@@ -121,7 +129,7 @@ func (v *Voter) hurry() {
 
 // jumped begins to count anew: the snapshot that was installed is as good as one made here.
 func (s *snapshotter) jumped(v *Voter) {
-	s.since, s.replay, s.shrink = 0, 0, shrinkage{saved: v.machine.Size()}
+	s.since, s.replay, s.shrink = 0, 0, shrinkage{saved: v.stateSize()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = v.log.Written()
