@@ -50,11 +50,11 @@ func TestBackoffDoublesUpToMaxUntilReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := Backoff{First: time.Second, Max: 5 * time.Second}
 		for range 2 {
-			for _, seconds := range []time.Duration{1, 2, 4, 5, 5} {
-				began := time.Now()
-				require.Equal(t, seconds*time.Second, b.Peek())
+			for _, seconds := range []int{1, 2, 4, 5, 5} {
+				began, want := time.Now(), time.Duration(seconds)*time.Second
+				require.Equal(t, want, b.Peek())
 				require.True(t, b.Sleep(t.Context()))
-				require.Equal(t, seconds*time.Second, time.Since(began))
+				require.Equal(t, want, time.Since(began))
 			}
 			b.Reset()
 		}

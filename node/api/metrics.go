@@ -35,11 +35,11 @@ const (
 type problems struct {
 	mu   sync.Mutex
 	seen [len(problemKinds)]struct {
-		total  uint64
-		last   string
-		at     time.Time
-		logged throttle.Log
+		total uint64
+		last  string
+		at    time.Time
 	}
+	logged throttle.Log
 }
 
 func (h *Handler) note(p problem, c *caller, detail string) {
@@ -48,7 +48,7 @@ func (h *Handler) note(p problem, c *caller, detail string) {
 	s := &h.problems.seen[p]
 	s.total++
 	s.last, s.at = detail, time.Now()
-	total, due := s.total, s.logged.Allow("", logInterval)
+	total, due := s.total, h.problems.logged.Allow(problemKinds[p].name, logInterval)
 	h.problems.mu.Unlock()
 	if due {
 		h.log.Warn(problemKinds[p].log, "detail", detail, "total", total)

@@ -38,9 +38,9 @@ func follow(t *testing.T) *followed {
 	return f
 }
 
-func (f *followed) write(content string, polls time.Duration) {
+func (f *followed) write(content string, polls int) {
 	require.NoError(f.t, os.WriteFile(f.path, []byte(content), 0o600))
-	time.Sleep(polls * conffile.Poll)
+	time.Sleep(time.Duration(polls) * conffile.Poll)
 }
 
 func TestASecretFileThatIsBeingWrittenIsNotUsed(t *testing.T) {

@@ -314,7 +314,7 @@ const instance = "127.0.0.1:5432" // it has no checks, so it is never dialed
 
 func registered(d *dataset, do func(*service.Catalog)) {
 	c := service.Open(d.Node, service.Config{})
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	in := must(c.Register(d.ctx, service.Instance{Name: d.prefix, Addr: instance}))
 	do(c)
 	check(in.Close(d.ctx))
