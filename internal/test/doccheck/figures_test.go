@@ -20,7 +20,15 @@ func TestHeadlineFiguresAreThoseOfTheBenchmarks(t *testing.T) {
 	_, section, _ := strings.Cut(strings.Join(readPage(t, "README.md").prose, "\n"), "\n## Performance\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	require.Regexp(t, number, section, "README.md has no figures under Performance")
+	var lines []string
 	for line := range strings.Lines(section) {
+		if strings.HasPrefix(line, "| Workload |") { // it joins the heads of two tables
+			lines = append(lines, strings.Split(line, "|")...)
+		} else {
+			lines = append(lines, line)
+		}
+	}
+	for _, line := range lines {
 		figures := number.FindAllString(line, -1)
 		found := slices.ContainsFunc(measured, func(row []string) bool { return isSubsequence(figures, row) })
 		require.True(t, found, "no line of docs/benchmarks.md has the figures of this line of README.md:\n%s", line)
