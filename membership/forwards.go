@@ -216,5 +216,5 @@ func (l *List) silenceAdvice() string {
 	if l.tracer.wire.DialsTCP() {
 		return "check that those nodes run with TCP set, and that their TCP ports are open"
 	}
-	return "check that those nodes run and that UDP is not blocked; if it is, set TCP to always on all nodes"
+	return "check that those nodes run and that UDP is not blocked (if it is, set TCP to always on all nodes)"
 }

@@ -56,7 +56,7 @@ func unencodable(what string, limit int, err error) error {
 	case !ok:
 		return fmt.Errorf("%w: %w", check.Invalid(what, "cannot be encoded"), display.Error(err))
 	case size.Exact:
-		return check.TooLarge(what, size.Size, limit)
+		return fmt.Errorf("%w; %s", check.TooLarge(what, size.Size, limit), check.StoreElsewhere)
 	}
-	return check.Invalid(what, "has %d bytes or more, at most %d are allowed", size.Size, limit)
+	return fmt.Errorf("%w; %s", check.Invalid(what, "has %d bytes or more, at most %d are allowed", size.Size, limit), check.StoreElsewhere)
 }

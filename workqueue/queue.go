@@ -281,6 +281,9 @@ func (q *Queue[T]) serve(ctx context.Context, h Handler[T], use []Middleware, w 
 func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 	r, err := q.executor.Source.Wait(ctx, id)
 	if err != nil {
+		if err == ctx.Err() || err == context.Cause(ctx) { // alone, it would not say what was awaited
+			err = fmt.Errorf("the task has not finished (check that a node calls Handle on this queue, or wait again): %w", err)
+		}
 		err = fmt.Errorf("wait for %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
 	r.Value = wire.PrefixConverted(r.Value) // a copy: the source has one for all who wait

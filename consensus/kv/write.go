@@ -113,12 +113,20 @@ func Guard(g consensus.Guarded) PutOption {
 		case s.Keeper() != w.keeper:
 			w.refuse(consensus.ErrInvalid, "Guard with a hold of another node")
 		case guard.Token == 0:
-			w.refuse(lock.ErrStaleToken, "the lock was lost or released, so acquire it again")
+			w.bad = cmp.Or[error](w.bad, staleGuard{})
 		}
 		w.guards = append(w.guards, guard.Guard)
 		w.under, _ = guard.Session.(*session.Session)
 	})
 }
+
+// staleGuard is [lock.ErrStaleToken] for a Guard, which fails also when there is no later holder.
+type staleGuard struct{}
+
+func (staleGuard) Error() string {
+	return "the fencing token is stale: the guarding lock or leadership was lost or released, so acquire it again"
+}
+func (staleGuard) Unwrap() error { return lock.ErrStaleToken }
 
 // write makes an operation of a call's arguments. What cannot work is found by build.
 func (k *KV) write(kind command.KeyOpKind, key string, val []byte, opts []PutOption) write {
@@ -326,7 +334,7 @@ func refusal(what string, missing error, res command.Result) error {
 	case res.Code == command.Conflict:
 		return &conflict{what: what, place: int(res.N), rev: Rev(res.Rev)}
 	case res.Code == command.StaleToken:
-		return fmt.Errorf("%s: %w", what, lock.ErrStaleToken)
+		return fmt.Errorf("%s: %w", what, staleGuard{})
 	}
 	return session.Refused(what, res)
 }

@@ -39,7 +39,7 @@ var (
 	// ErrSuperseded reports that the node has stopped because another cluster has taken the place of its own.
 	ErrSuperseded = errors.New("the cluster was superseded")
 	// ErrClosed reports that the node was closed.
-	ErrClosed = errors.New("the node, session or handle is closed")
+	ErrClosed = errors.New("the node, session or handle is closed and cannot be used again; open a new one")
 	// ErrInvalid reports arguments that can never work; nothing was sent.
 	ErrInvalid = errors.New("invalid")
 )

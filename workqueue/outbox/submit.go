@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
 	"slices"
 	"time"
 
@@ -84,7 +85,7 @@ func (o *Outbox) saveIn(tx Tx) stored.Save {
 		case isNil(tx):
 			return check.Invalid("the transaction", "is nil")
 		case size > MaxPayload:
-			return check.TooLarge("payload", size, MaxPayload)
+			return fmt.Errorf("%w; %s", check.TooLarge("payload", size, MaxPayload), check.StoreElsewhere)
 		}
 		defer o.inserted.Notify()
 		return o.failed("insert into", o.table.insert(ctx, tx, t))

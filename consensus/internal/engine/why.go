@@ -27,7 +27,7 @@ func (e *Engine) why() error {
 	if e.cfg.Barred != nil {
 		if barred := e.cfg.Barred(e.driver.WasLinked(), e.Strangers()); barred != nil {
 			// Without the advice: voters that refuse this node only seem to be gone.
-			return fmt.Errorf("%w: %s", barred, why)
+			return fmt.Errorf("%w; %s", barred, why)
 		}
 	}
 	if late := lag.Of(e); late.Noticeable() {

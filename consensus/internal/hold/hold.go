@@ -170,7 +170,15 @@ func (h *Hold) end(cause error) {
 
 // Lost ends the hold with its session. It is told by that and has no timer of its own:
 // belief in the hold never outlives belief in the session.
-func (h *Hold) Lost(cause error) { h.end(fmt.Errorf("%w: %w", ErrLost, cause)) }
+func (h *Hold) Lost(cause error) { h.end(lostWith(cause)) }
+
+// lostWith is the error of a hold whose session has ended.
+func lostWith(cause error) error {
+	if cause == consensus.ErrSessionExpired { // other causes explain themselves
+		return fmt.Errorf("%w: %w; stop the work that it protects, and acquire it again", ErrLost, cause)
+	}
+	return fmt.Errorf("%w: %w", ErrLost, cause)
+}
 
 // Token is the fencing token: of one lock or leadership.
 func (h *Hold) Token() command.Token {
@@ -244,7 +252,7 @@ func (h *Hold) Err() error {
 		return cause
 	}
 	if err := h.sess.Err(); err != nil {
-		return fmt.Errorf("%w: %w", ErrLost, err)
+		return lostWith(err)
 	}
 	return nil
 }

@@ -75,7 +75,8 @@ func (l *Log) Flush(log *slog.Logger) {
 	l.mu.Unlock()
 	for _, one := range lines {
 		d := &one.first
-		log.Warn("a task is dead", "queue", d.Queue, "task", d.Task, "attempt", d.Attempt, "err", d.Err, "cause", d.Cause, "others", one.others)
+		log.Warn("a task is dead", "queue", d.Queue, "task", d.Task, "attempt", d.Attempt, "err", d.Err, "cause", d.Cause, "others", one.others,
+			"advice", "fix the cause, then call Queue.Redrive or submit the task again")
 	}
 }
 

@@ -50,6 +50,9 @@ func Unit(what string, err error) error {
 	return Invalid(what, "%v", err)
 }
 
+// StoreElsewhere is the advice for a value that is too large.
+const StoreElsewhere = "store it elsewhere and pass a reference"
+
 // TooLarge returns an [*queuetype.InvalidError] for a size above its limit.
 func TooLarge(what string, size, most int) error {
 	return Invalid(what, "has %d bytes, at most %d are allowed", size, most)

@@ -286,12 +286,12 @@ func TestJudgeSaysWhatIsMissing(t *testing.T) {
 	odd.Digest++
 	require.ErrorContains(t, r.judge([]Candidate{odd, other(3)}, time.Hour), "n2 declares another")
 	r.Self.ID = 9
-	require.ErrorContains(t, r.judge([]Candidate{other(2), other(3)}, 0), "until this node proposes")
+	require.ErrorContains(t, r.judge([]Candidate{other(2), other(3)}, 0), "and proposes a cluster in")
 	require.NoError(t, r.judge([]Candidate{other(2), other(3)}, 2*time.Second))
 	r.Expect, r.Self.ID = 5, 1
 	a, b := other(2), other(3)
 	a.Digest, b.Digest = r.Digest(), r.Digest()
-	require.ErrorContains(t, r.judge([]Candidate{a, b}, time.Second), "until this node proposes")
+	require.ErrorContains(t, r.judge([]Candidate{a, b}, time.Second), "and proposes a cluster in")
 	require.NoError(t, r.judge([]Candidate{a, b}, Settle))
 	a.Durable = false
 	require.ErrorContains(t, r.judge([]Candidate{a, b}, time.Hour), "3 of the 5", "a node without a directory needs everybody")

@@ -97,7 +97,7 @@ func (r *Rules) Judge(unchanged time.Duration) error {
 		wait += r.CallWindow
 	}
 	if unchanged < wait {
-		return r.lacks("%d of %d nodes in sight, %v until this node proposes", len(ids), r.Expect, wait-unchanged)
+		return r.lacks("this node sees %d of %d nodes, and proposes a cluster in %v", len(ids), r.Expect, wait-unchanged)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (r *Rules) enough(ids []Identity) error {
 		need = r.Expect
 	}
 	if len(ids) < need {
-		return r.lacks("%d of the %d nodes needed to bootstrap (Expect %d), and %s", len(ids), need, r.Expect, r.leads())
+		return r.lacks("this node sees %d of the %d nodes needed to bootstrap (Expect %d), and %s", len(ids), need, r.Expect, r.leads())
 	}
 	if _, err := r.Decide(ids); err != nil {
 		return r.lacks("%w", err)
@@ -124,7 +124,7 @@ func (r *Rules) enough(ids []Identity) error {
 
 // lacks is why there is no cluster yet, for people.
 func (r *Rules) lacks(format string, args ...any) error {
-	return fmt.Errorf("no cluster %q in sight: "+format, append([]any{r.Cluster}, args...)...)
+	return fmt.Errorf("cluster %q was not found: "+format, append([]any{r.Cluster}, args...)...)
 }
 
 // leads says where this node looks for others. A name that nobody can resolve is no error, since it
