@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +13,6 @@ import (
 )
 
 func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
-	now := time.Unix(1_800_000_000, 0)
 	for name, c := range map[string]struct {
 		own         bool
 		jump, ahead time.Duration
@@ -25,19 +25,22 @@ func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
 		"small skew":        {ahead: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var text strings.Builder
-			var w wallMonitor
-			log := slog.New(slog.NewTextHandler(&text, nil))
-			for _, later := range []time.Duration{0, time.Second, time.Minute} {
-				at := now.Add(later)
-				w.observe(log, &command.Outcome{WallJump: int64(c.jump), Stamp: command.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, at)
-			}
-			if c.want == "" {
-				require.Empty(t, text.String())
-				return
-			}
-			require.Equal(t, 2, strings.Count(text.String(), c.want))
-			require.Contains(t, text.String(), "by=1h0m0s")
+			synctest.Test(t, func(t *testing.T) {
+				var text strings.Builder
+				var w wallMonitor
+				log := slog.New(slog.NewTextHandler(&text, nil))
+				for _, later := range []time.Duration{0, time.Second, time.Minute} {
+					time.Sleep(later)
+					at := time.Now()
+					w.observe(log, &command.Outcome{WallJump: int64(c.jump), Stamp: command.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, at)
+				}
+				if c.want == "" {
+					require.Empty(t, text.String())
+					return
+				}
+				require.Equal(t, 2, strings.Count(text.String(), c.want))
+				require.Contains(t, text.String(), "by=1h0m0s")
+			})
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/backup"
 )
@@ -52,6 +53,7 @@ type Archiver struct {
 	wg     sync.WaitGroup
 
 	reservations reservations
+	failureLog   throttle.Log
 
 	mu    sync.Mutex // guards state
 	state state
@@ -65,7 +67,6 @@ type state struct {
 	since    time.Time // when this node got its replica
 	err      error     // of the last attempt
 	failures uint64
-	logged   time.Time
 	failedIn duty
 
 	predecessor, rival vigil // the claims of other groups
@@ -228,14 +229,11 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 func (a *Archiver) report(d duty, err error) {
 	var failed, recovered bool
 	a.update(func(s *state) {
-		failed = err != nil && (s.err == nil || time.Since(s.logged) >= logEvery)
+		failed = err != nil && (a.failureLog.Allow("", logEvery) || s.err == nil)
 		// A former leader that can read the store has not shown that writing works.
 		recovered, s.err = err == nil && s.err != nil && (d == s.failedIn || d == saving), err
 		if err != nil {
 			s.failures, s.failedIn = s.failures+1, d
-		}
-		if failed {
-			s.logged = time.Now()
 		}
 	})
 	if d == seeding && err != nil {
