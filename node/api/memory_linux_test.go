@@ -1,7 +1,6 @@
 package api_test
 
 import (
-	"bufio"
 	"bytes"
 	"compress/gzip"
 	"context"
@@ -27,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
@@ -124,27 +124,21 @@ func serveAgent(b *testing.B, dir string) {
 
 func startAgent(b *testing.B) (addr string, pid int, rest func(headroom int)) {
 	cmd := exec.Command(os.Args[0], "-test.run=^$", "-test.bench=OneCallerAtEveryLimit", "-test.benchtime=1x")
-	cmd.Env, cmd.Stderr = append(os.Environ(), agentDirEnv+"="+b.TempDir()), os.Stderr
+	cmd.Env = append(os.Environ(), agentDirEnv+"="+b.TempDir())
 	in, err := cmd.StdinPipe()
 	require.NoError(b, err)
-	out, err := cmd.StdoutPipe()
-	require.NoError(b, err)
-	require.NoError(b, cmd.Start())
-	b.Cleanup(func() {
-		_ = in.Close()
-		_ = cmd.Wait()
-	})
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if addr, ok := strings.CutPrefix(lines.Text(), "api "); ok {
-			return addr, cmd.Process.Pid, func(headroom int) {
-				_, err := fmt.Fprintln(in, headroom)
-				require.NoError(b, err)
-				require.True(b, lines.Scan())
-			}
-		}
+	agent := proc.Start(b, cmd)
+	for started := false; !started; {
+		line, err := agent.Line()
+		require.NoError(b, err)
+		addr, started = strings.CutPrefix(line, "api ")
 	}
-	b.Fatal("the agent did not start")
-	return "", 0, nil
+	return addr, cmd.Process.Pid, func(headroom int) {
+		_, err := fmt.Fprintln(in, headroom)
+		require.NoError(b, err)
+		_, err = agent.Line()
+		require.NoError(b, err)
+	}
 }
 
 // memoryOf returns a figure of /proc/PID/status in MiB.

@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/bft"
-	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 const (
@@ -31,10 +31,6 @@ const (
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) != "" {
-		go func() { // ends the process with the test's
-			_, _ = os.Stdin.Read(make([]byte, 1))
-			os.Exit(3)
-		}()
 		main()
 	}
 	os.Exit(m.Run())
@@ -152,31 +148,12 @@ func TestMistypedInputGetsAClearErrorAndChangesNothing(t *testing.T) {
 	assert.NoFileExists(t, filepath.Join(dir, "lock"))
 }
 
-// process is "clatter-bft run" in a process of its own.
-type process struct {
-	*exec.Cmd
-	log *logtest.Buffer
-}
-
-func spawn(t *testing.T, dir, charter, name string, flags ...string) process {
+// spawn starts "clatter-bft run" in a process of its own.
+func spawn(t *testing.T, dir, charter, name string, flags ...string) *proc.Process {
 	line := fmt.Sprintf("run --charter @%s --key @%s.key --dir @%[2]s.data", charter, name)
-	p := process{exec.Command(os.Args[0], append(arguments(dir, line), flags...)...), new(logtest.Buffer)}
-	p.Env, p.Stderr = append(os.Environ(), asCommand+"=1"), p.log
-	_, err := p.StdinPipe()
-	require.NoError(t, err)
-	require.NoError(t, p.Start())
-	t.Cleanup(func() {
-		p.kill()
-		if t.Failed() {
-			t.Log(name, p.log)
-		}
-	})
-	return p
-}
-
-func (p process) kill() {
-	_ = p.Process.Kill() // it may have ended
-	_ = p.Wait()
+	cmd := exec.Command(os.Args[0], append(arguments(dir, line), flags...)...)
+	cmd.Env = append(os.Environ(), asCommand+"=1")
+	return proc.Start(t, cmd)
 }
 
 func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
@@ -189,7 +166,7 @@ func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
 	dir := t.TempDir()
 	host := net.IPv4(127, byte(1+rand.N(250)), byte(rand.N(250)), byte(1+rand.N(250)))
 	succeed(t, dir, fmt.Sprintf("init @ --host %s --port 17400", host))
-	running := map[string]process{}
+	running := map[string]*proc.Process{}
 	for _, name := range []string{"r1", "r2", "r3", "r4"} {
 		running[name] = spawn(t, dir, "charter", name, "--new")
 	}
@@ -213,7 +190,7 @@ func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
 
 	// All four are killed in the middle of the writes.
 	for _, p := range running {
-		require.Eventually(t, func() bool { return p.log.Count("msg=status") > 0 }, patience, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return p.Stderr.Count("msg=status") > 0 }, patience, 10*time.Millisecond)
 	}
 	status, _, stderr := typed(t, dir, "run --charter @charter --key @r1.key --dir @r1.data")
 	assert.Equal(t, 1, status)
@@ -222,16 +199,16 @@ func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
 	writer.Go(func() { add(30) })
 	time.Sleep(rand.N(100 * time.Millisecond))
 	for _, p := range running {
-		_ = p.Process.Kill()
+		_ = p.Signal(os.Kill)
 	}
 	for name, p := range running {
-		p.kill()
+		p.Kill()
 		running[name] = spawn(t, dir, "charter", name)
 	}
 	writer.Wait()
 
 	// r5 takes the place of r4.
-	running["r4"].kill()
+	running["r4"].Kill()
 	oldKey, newKey := succeed(t, dir, "pubkey @r4.key"), succeed(t, dir, "keygen @r5.key")
 	edit(t, dir, "charter", "next", "version 1", "version 2", "replica r4", "replica r5", strings.TrimSpace(oldKey), strings.TrimSpace(newKey))
 	for _, name := range []string{"r1", "r2", "r3"} {
@@ -244,11 +221,10 @@ func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
 		assert.Contains(t, succeed(t, dir, "amend --charter @"+current+" --key @bob.key --timeout 3m @next @r1.ok @r2.ok @r3.ok"), "in force")
 	}
 	r5 := spawn(t, dir, "next", "r5", "--new")
-	require.Eventually(t, func() bool { return r5.log.Count("restored a checkpoint") > 0 }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return r5.Stderr.Count("restored a checkpoint") > 0 }, patience, 10*time.Millisecond)
 
 	// From here on there is no quorum without r5.
-	require.Eventually(t, func() bool { return running["r1"].log.Count("msg=status") > 0 }, patience, 10*time.Millisecond)
-	require.NoError(t, running["r1"].Process.Signal(syscall.SIGTERM))
-	require.NoError(t, running["r1"].Wait())
+	require.Eventually(t, func() bool { return running["r1"].Stderr.Count("msg=status") > 0 }, patience, 10*time.Millisecond)
+	require.NoError(t, running["r1"].Stop(syscall.SIGTERM))
 	add(3)
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
@@ -33,7 +35,7 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 		}, patience, 20*time.Millisecond, path)
 	}
 	const status = "status --charter @charter --key @r1.key --timeout 3m"
-	start := func(dir, name string, flags ...string) (running []process) {
+	start := func(dir, name string, flags ...string) (running []*proc.Process) {
 		succeed(t, dir, fmt.Sprintf("init @ --name %s --host %s --port 32110", name, host))
 		for i := range 3 {
 			running = append(running, spawn(t, dir, "charter", fmt.Sprint("r", i+1), append(flags, "--new", "--http", fmt.Sprint(host, ":", 32100+i))...))
@@ -47,8 +49,8 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 	running := start(dir, "first")
 	require.Contains(t, succeed(t, dir, status+" --print-charter"), "cluster first\n")
 
-	running[1].kill()
-	running[2].kill()
+	running[1].Kill()
+	running[2].Kill()
 	awaitPage("/readyz", http.StatusServiceUnavailable, "only 1 of 4")
 	awaitPage("/metrics", http.StatusOK, "\nclatter_bft_ready 0\n")
 	awaitPage("/livez", http.StatusOK, "ok")
@@ -58,7 +60,7 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 	code, _, _ = typed(t, dir, status+" --print-charter")
 	require.Equal(t, 1, code, "one replica cannot confirm a charter")
 
-	running[0].kill()
+	running[0].Kill()
 	require.Equal(t, succeed(t, dir, "export --dir @r1.data @state"), succeed(t, dir, "check @state"))
 	second := t.TempDir()
 	start(second, "second", arguments(dir, "--import @state")...)
