@@ -47,6 +47,8 @@ func (c *Txn) Problem(clusterVersion uint8) string {
 		switch {
 		case !op.Kind.Known(clusterVersion):
 			return fmt.Sprintf("key operation %d is not known", op.Kind)
+		case op.Kind == KeyTouch && (len(c.Ops) > 1 || op.TTL == 0 || op.Session != 0 || len(op.Value) > 0):
+			return "a touch is the only operation of its transaction, and has a TTL but no value and no session"
 		case op.Key == "" || len(op.Key) > longest:
 			return fmt.Sprintf("a key has 1 to %d bytes, not %d", longest, len(op.Key))
 		case size > MaxTxnBytes:
@@ -63,6 +65,9 @@ func (c *Txn) Problem(clusterVersion uint8) string {
 	}
 	return ""
 }
+
+// IsTouch reports whether the transaction's operation is a [KeyTouch].
+func (c *Txn) IsTouch() bool { return len(c.Ops) == 1 && c.Ops[0].Kind == KeyTouch }
 
 // The limits of a transaction.
 const (
@@ -94,11 +99,15 @@ const (
 	// KeyUpdate is KeyPut, except that a key which exists keeps its session and its lifetime. Those
 	// of the operation apply only to a new key. From version 4 on.
 	KeyUpdate KeyOpKind = 4
+
+	// KeyTouch gives a key a new TTL. It keeps the value, the session and the revision, and makes no
+	// event. If the key does not exist, the answer is Conflict with revision 0. From version 4 on.
+	KeyTouch KeyOpKind = 5
 )
 
 // Known reports whether a cluster version has the operation.
 func (k KeyOpKind) Known(clusterVersion uint8) bool {
-	return k >= KeyPut && k <= KeyAppend || k == KeyUpdate && clusterVersion >= version.Fourth
+	return k >= KeyPut && (k <= KeyAppend || k <= KeyTouch && clusterVersion >= version.Fourth)
 }
 
 // KeyOp is one change of a Txn.

@@ -142,6 +142,9 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 			return command.Result{Code: command.Conflict, Rev: now, N: uint64(i)}
 		}
 	}
+	if c.IsTouch() && t.revision(c.Ops[0].Key) == 0 {
+		return command.Result{Code: command.Conflict, N: uint64(len(c.Checks))}
+	}
 	if r := t.lacks(c, a.m.locks.reserved); r.Code != command.OK {
 		return r
 	}
@@ -208,6 +211,8 @@ func (t *keys) operate(a *apply, op *command.KeyOp, made *changes) command.KeyDo
 		done.Old.Value = table.Clone(done.Old.Value)
 	}
 	switch {
+	case op.Kind == command.KeyTouch:
+		done.Rev = t.touch(a, op, at)
 	case op.Kind != command.KeyDelete:
 		done.Rev = made.next
 		t.put(a, key, op, at, made)
@@ -237,11 +242,7 @@ func (t *keys) number(m *Machine, dir string) string {
 // put creates or replaces the record of a key.
 func (t *keys) put(a *apply, key string, op *command.KeyOp, at keytable.Cursor, made *changes) {
 	r := record{KeyEntry: command.KeyEntry{Key: key, Value: op.Value, Rev: made.next, Created: made.next, Session: op.Session}}
-	if r.Real = op.TTL != 0 && op.RealTime; r.Real {
-		r.Due = table.Later(a.Now(), op.TTL)
-	} else if op.TTL != 0 {
-		r.Due = table.Later(a.Clock, op.TTL)
-	}
+	r.Due, r.Real = expiry(a, op)
 	if at.Found {
 		old := at.Record()
 		r.Created, t.change.HadPrev, t.change.Prev = old.Created, true, old.KeyEntry
@@ -254,6 +255,28 @@ func (t *keys) put(a *apply, key string, op *command.KeyOp, at keytable.Cursor, 
 	t.note(a, command.EventPut, made)
 	at.Set(&r)
 	t.attach(&r)
+}
+
+// touch gives a key that exists a new lifetime. It returns the key's revision, which stays.
+func (t *keys) touch(a *apply, op *command.KeyOp, at keytable.Cursor) command.Rev {
+	r := at.Record()
+	r.Key, r.Value = op.Key, table.Clone(r.Value) // Set overwrites the page that they are in
+	t.detach(&r)
+	r.Due, r.Real = expiry(a, op)
+	at.Set(&r)
+	t.attach(&r)
+	return r.Rev
+}
+
+// expiry returns when the lifetime of an operation ends, or 0, and whether that is in real time.
+func expiry(a *apply, op *command.KeyOp) (due uint64, realTime bool) {
+	switch {
+	case op.TTL == 0:
+		return 0, false
+	case op.RealTime:
+		return table.Later(a.Now(), op.TTL), true
+	}
+	return table.Later(a.Clock, op.TTL), false
 }
 
 // remove deletes a key; expired says that a session or a lifetime ended it.

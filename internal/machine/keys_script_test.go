@@ -95,6 +95,9 @@ func (s *script) txn(a args) *command.Txn {
 		case w == "append":
 			c.Ops = append(c.Ops, command.KeyOp{Kind: command.KeyAppend, Key: a.word(i + 1), Value: []byte(a.word(i + 2))})
 			i += 2
+		case w == "touch":
+			c.Ops = append(c.Ops, command.KeyOp{Kind: command.KeyTouch, Key: a.word(i + 1)})
+			i++
 		case w == "del":
 			c.Ops = append(c.Ops, command.KeyOp{Kind: command.KeyDelete, Key: a.word(i + 1)})
 			i++

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/keytable"
 )
 
 // A scan is read page by page, at different moments, and is to be one revision. So each page
@@ -60,14 +61,14 @@ func (t *keys) scan(q *command.Query, h *history, lapsed *lapse, now command.Rev
 
 // fill adds to a page first what has changed among the entries of earlier pages, and then the next ones.
 func (t *keys) fill(q *command.Query, changed []string, p *page, lapsed *lapse) {
-	from := scanFirst(q)
+	from := keytable.ScanFirst(q)
 	if q.After != "" {
 		for _, name := range changed {
 			if e, there := t.found(q, name); !p.add(e, there) { // so much has changed that it fills a page
 				return
 			}
 		}
-		p.After, from = q.After, max(from, scanBehind(q, q.After))
+		p.After, from = q.After, max(from, keytable.ScanBehind(q, q.After))
 	}
 	for on := true; on; {
 		from, on = t.read(q, from, p, lapsed)
@@ -85,11 +86,11 @@ func (t *keys) read(q *command.Query, from string, p *page, lapsed *lapse) (behi
 		if p.busy = lapsed.has(r); p.busy {
 			return false
 		}
-		name := scanEntry(q, r.Key)
-		if !scanDir(q, name) {
+		name := keytable.ScanEntry(q, r.Key)
+		if !keytable.ScanDir(q, name) {
 			return p.add(r.KeyEntry, true)
 		}
-		behind, on = scanBehind(q, name), p.add(command.KeyEntry{Key: name}, true)
+		behind, on = keytable.ScanBehind(q, name), p.add(command.KeyEntry{Key: name}, true)
 		return false
 	})
 	return behind, on
@@ -97,7 +98,7 @@ func (t *keys) read(q *command.Query, from string, p *page, lapsed *lapse) (behi
 
 // found is an entry as it stands now.
 func (t *keys) found(q *command.Query, name string) (e command.KeyEntry, there bool) {
-	if !scanDir(q, name) {
+	if !keytable.ScanDir(q, name) {
 		if r, ok := t.get(name); ok {
 			return r.KeyEntry, true
 		}
@@ -117,44 +118,12 @@ func (h *history) touched(q *command.Query) (names []string) {
 		if !command.TopicKeys.Matches(q.Name, &e) {
 			continue
 		}
-		if name := scanEntry(q, e.Name); name <= q.After && name >= scanFirst(q) {
+		if name := keytable.ScanEntry(q, e.Name); name <= q.After && name >= keytable.ScanFirst(q) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// scanEntry is what stands for a key below q.Name: the key, or the directory that it is in.
-func scanEntry(q *command.Query, key string) string {
-	if q.Kind == command.QueryChildren {
-		if i := strings.IndexByte(key[len(q.Name):], '/'); i >= 0 {
-			return key[:len(q.Name)+i+1]
-		}
-	}
-	return key
-}
-
-// scanDir reports whether an entry is a directory.
-func scanDir(q *command.Query, name string) bool {
-	return q.Kind == command.QueryChildren && strings.HasSuffix(name, "/")
-}
-
-// scanFirst is where the keys begin. A key with the name of the directory is not in it.
-func scanFirst(q *command.Query) string {
-	if q.Kind == command.QueryChildren {
-		return q.Name + "\x00"
-	}
-	return q.Name
-}
-
-// scanBehind is the first key that can follow an entry: for a directory that of the byte
-// after "/".
-func scanBehind(q *command.Query, name string) string {
-	if scanDir(q, name) {
-		return name[:len(name)-1] + string('/'+1)
-	}
-	return name + "\x00"
 }
 
 // page is a KeyList in the making.

@@ -28,7 +28,7 @@ var (
 	swarmSizes     = swarmSet(`Answers EventBytes Pending Kept OnceBytes AllAnswers KeyBytes RequestBytes Ledger Backup AllKept AllDead Memory`)
 	swarmEnums     = map[string][]uint64{
 		"Space": {1, 1, 1, 2, 3, 10}, "TaskEnd": {1, 1, 2, 3, 3, 4, 5, 6, 7, 8, 9}, "RecordKind": {1, 2, 3, 4}, "SweepAction": {1, 2},
-		"LimitPolicy": {1, 2}, "BucketAction": {1, 2}, "Headroom": {1, 2}, "KeyOpKind": {1, 1, 2, 3, 4},
+		"LimitPolicy": {1, 2}, "BucketAction": {1, 2}, "Headroom": {1, 2}, "KeyOpKind": {1, 1, 2, 3, 4, 5},
 		"QueryKind": {1, 2, 3, 4, 5, 10, 11, 12, 13, 20, 30, 31, 32, 33, 34, 40, 41, 60, 100, 125, 126, 127, 128, 135, 136, 201},
 	}
 )

@@ -202,7 +202,7 @@ func (r *Request) txn(m *command.Txn) {
 	for i := range m.Ops {
 		op := &m.Ops[i]
 		switch op.Kind {
-		case command.KeyPut, command.KeyDelete, command.KeyUpdate:
+		case command.KeyPut, command.KeyDelete, command.KeyUpdate, command.KeyTouch:
 			// At a pinned version, all builds must refuse a newer operation in the same way.
 			r.unknown = r.unknown || r.pinned != 0 && !op.Kind.Known(r.pinned)
 			r.name(Write, Key, op.Key)
