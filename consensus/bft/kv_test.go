@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
-func TestKeysAreTouchedWatchedAndDeletedByPrefixButATTLIsNeitherReadNorKept(t *testing.T) {
+func TestOneKeyIsWatchedButCallsOfNewerVersionsAreRefused(t *testing.T) {
 	testsize.Medium(t)
 	inBubble(t, func(t *testing.T, r *rig) {
 		ctx, store := r.within(time.Minute), r.dial("alice").KV("alice/")
@@ -23,18 +23,18 @@ func TestKeysAreTouchedWatchedAndDeletedByPrefixButATTLIsNeitherReadNorKept(t *t
 
 		_, read := store.TTL(ctx, "k")
 		_, kept := store.Put(ctx, "k", nil, kv.KeepTTL())
-		for _, err := range []error{read, kept} {
+		_, touched := store.Touch(ctx, "k", kv.TTL(time.Hour))
+		_, deleted := store.DeletePrefix(ctx, "")
+		for _, err := range []error{read, kept, touched, deleted} {
 			require.ErrorIs(t, err, consensus.ErrVersion)
 			require.ErrorAs(t, err, new(*consensus.VersionError))
 			require.ErrorContains(t, err, "not offered in Byzantine mode")
 		}
 
-		_, err = store.Touch(ctx, "k", kv.TTL(time.Hour))
-		require.NoError(t, err)
-		time.Sleep(10 * time.Second)
-		deleted, err := store.DeletePrefix(ctx, "")
-		require.NoError(t, err)
-		require.Equal(t, 2, deleted)
+		for _, key := range []string{"k2", "k"} {
+			_, err = store.Delete(ctx, key)
+			require.NoError(t, err)
+		}
 
 		var seen []string
 		for c, err := range store.WatchKey(ctx, "k", kv.From(first)) {
@@ -46,6 +46,6 @@ func TestKeysAreTouchedWatchedAndDeletedByPrefixButATTLIsNeitherReadNorKept(t *t
 				break
 			}
 		}
-		require.Equal(t, []string{"Put k=v true", "Delete k= true"}, seen)
+		require.Equal(t, []string{"Delete k= true"}, seen)
 	})
 }

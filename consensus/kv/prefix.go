@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // libraryKeys begins the keys in which other packages of this library keep their state.
@@ -26,19 +27,22 @@ const libraryKeys = "clatter."
 //
 // After an error, the number says how many keys are known to be deleted, and the call may be repeated.
 // If ctx ends when some may be deleted, the error is [consensus.ErrUnknown], and consensus.Retry[int]
-// deletes the rest.
+// deletes the rest. It needs cluster version 3.
 func (k *KV) DeletePrefix(ctx context.Context, prefix string, opts ...PutOption) (int, error) {
 	d := deletion{kv: k, request: request{verb: "delete the prefix", key: prefix}}
 	if err := k.fits("prefix", prefix, MaxKey); err != nil {
 		return 0, fmt.Errorf("%s: %w", d.request.what(), err)
 	}
-	d.next = command.Query{Kind: command.QueryScan, Name: k.prefix + prefix, Limit: page}
+	d.next = command.Query{Kind: command.QueryRange, Name: k.prefix + prefix, Limit: page}
 	w := withOptions(write{keeper: k.keeper, op: command.KeyOp{Kind: command.KeyDelete}}, opts)
 	switch {
 	case d.next.Name == "":
 		w.refuse(consensus.ErrInvalid, "the prefix is empty, which would delete every key")
 	case w.once != nil || len(w.checks) > 0 || w.op.TTL != 0 || w.op.Session != 0:
 		w.refuse(consensus.ErrInvalid, "the only option is Guard")
+	}
+	if w.bad == nil {
+		w.bad = k.keeper.RequireVersion(ctx, version.Third)
 	}
 	if w.bad != nil {
 		return 0, fmt.Errorf("%s: %w", d.request.what(), w.bad)
@@ -65,6 +69,9 @@ func (d *deletion) run(ctx context.Context) (int, error) {
 	var err error
 	if d.unanswered != nil {
 		err = d.record(consensus.Retry[int](ctx, d.unanswered))
+	}
+	if errors.Is(err, consensus.ErrOutcomeLost) { // the page is read again; only the count may be too low
+		d.unanswered, err = nil, nil
 	}
 	for more := true; more && err == nil; {
 		more, err = d.deletePage(ctx)
@@ -97,16 +104,16 @@ func (d *deletion) record(deleted int, err error) error {
 // what a transaction copies into the history.
 func (d *deletion) deletePage(ctx context.Context) (more bool, _ error) {
 	res, err := d.kv.keeper.Query(ctx, &d.next)
-	if err == nil && res.Code == command.Compacted { // the changes since the last page are forgotten
-		d.next.After = ""
-		return true, nil
-	}
 	var list command.KeyList
 	if err == nil {
 		err = cmp.Or(session.Refused("refused", res), command.Decode(res.Body, &list))
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", d.request.what(), err)
+	}
+	if d.began != 0 && command.IncarnationOf(d.began) != command.IncarnationOf(res.Rev) {
+		d.began, d.next.After = 0, "" // a restore has replaced all keys
+		return true, nil
 	}
 	d.began = cmp.Or(d.began, res.Rev)
 	var ops []command.KeyOp
@@ -115,10 +122,7 @@ func (d *deletion) deletePage(ctx context.Context) (more bool, _ error) {
 			ops = append(ops, command.KeyOp{Kind: command.KeyDelete, Key: e.Key})
 		}
 	}
-	// The next page begins with what has changed since d.next.Rev, which should not be these deletes.
-	d.next.Rev = res.Rev
-	count := func(done []command.KeyDone, rev Rev) (n int) {
-		d.next.Rev = max(d.next.Rev, command.Rev(rev))
+	count := func(done []command.KeyDone, _ Rev) (n int) {
 		for i := range done {
 			if done[i].Rev != 0 {
 				n++
@@ -131,6 +135,6 @@ func (d *deletion) deletePage(ctx context.Context) (more bool, _ error) {
 			return false, err
 		}
 	}
-	d.next.After = max(d.next.After, list.After)
+	d.next.After = list.After
 	return list.More, nil
 }

@@ -1,10 +1,12 @@
 package kv_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,7 +19,10 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -145,5 +150,84 @@ func TestLocksAndWritersAreServedWhileALargePrefixIsDeleted(t *testing.T) {
 		deleting.Wait()
 		require.Greater(t, rounds, 100)
 		require.Equal(t, rounds, countKeys(t, k, ""), "the keys that were created meanwhile")
+	})
+}
+
+func TestRetryFinishesDeletePrefixAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Links(roundTrip(10*time.Millisecond)))
+		i := (c.Index(c.WaitLeader(t.Context())) + 1) % 3
+		k := c.Node(i).KV("p/")
+		fillPrefix(t, k, "", 1000)
+		time.AfterFunc(55*time.Millisecond, func() { c.Isolate(i) })
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, err := k.DeletePrefix(ctx, "")
+		require.ErrorIs(t, err, consensus.ErrUnknown)
+		time.Sleep(20 * time.Second)
+		c.Heal()
+		time.Sleep(20 * time.Second)
+		require.NoError(t, second(consensus.Retry[int](t.Context(), err)))
+		require.Zero(t, countKeys(t, k, ""))
+	})
+}
+
+// beforePage runs a function before each page of a DeletePrefix is read.
+type beforePage struct {
+	*consensus.Client
+	pages int
+	do    func(pages int)
+}
+
+func (b *beforePage) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	if q.Kind == command.QueryRange {
+		b.pages++
+		b.do(b.pages)
+	}
+	return b.Client.Query(ctx, q)
+}
+
+func deleteWith(ctx context.Context, n *node.Node, do func(pages int)) (int, error) {
+	keeper := session.NewKeeper(&beforePage{Client: n.Consensus(), do: do}, "deleter", 1, 0, 10*time.Second, time.Second, slog.New(slog.DiscardHandler))
+	defer keeper.Close()
+	return kv.New(keeper, "p/").DeletePrefix(ctx, "")
+}
+
+func TestDeletePrefixPassesLargeKeysThatAreBeingWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.New(t, 1).Node(0)
+		k := n.KV("p/")
+		fillPrefix(t, k, "z", 2000)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		deleted, err := deleteWith(ctx, n, func(pages int) {
+			if pages > 1 {
+				for i := range 4 {
+					require.NoError(t, second(k.Put(t.Context(), fmt.Sprint("a", i), big('a'))))
+				}
+			}
+			if pages == 30 {
+				cancel()
+			}
+		})
+		require.NoError(t, err, "%d of 2000 after 30 pages", deleted)
+	})
+}
+
+func TestDeletePrefixBeginsAgainAfterARestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.New(t, 1).Node(0)
+		k := n.KV("p/")
+		fillPrefix(t, k, "", 1300)
+		var saved bytes.Buffer
+		require.NoError(t, n.Admin().Snapshot(t.Context(), &saved))
+		deleted, err := deleteWith(t.Context(), n, func(pages int) {
+			if pages == 2 {
+				require.NoError(t, n.Admin().Restore(t.Context(), &saved))
+			}
+		})
+		require.NoError(t, err)
+		require.Equal(t, 1000+1300, deleted)
+		require.Zero(t, countKeys(t, k, ""))
 	})
 }

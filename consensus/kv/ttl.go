@@ -2,7 +2,6 @@ package kv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -29,7 +28,7 @@ func KeepTTL() PutOption {
 // requireVersion fails if txn has an operation that the cluster does not know yet.
 func (k *KV) requireVersion(ctx context.Context, txn *command.Txn) error {
 	for i := range txn.Ops {
-		if txn.Ops[i].Kind == command.KeyUpdate {
+		if !txn.Ops[i].Kind.Known(version.Third) {
 			return k.keeper.RequireVersion(ctx, version.Fourth)
 		}
 	}
@@ -61,46 +60,20 @@ func (k *KV) TTL(ctx context.Context, key string) (time.Duration, error) {
 	return time.Duration(res.N), nil
 }
 
-// Touch gives an existing key a new lifetime, which counts from now, and keeps its value and its
-// session. opts are those of [KV.Put], and must include [TTL] or [Retain]:
+// Touch gives an existing key a new lifetime, which counts from now. opts must include [TTL] or
+// [Retain], and may include [IfRev], [Guard] and [OnceKey]:
 //
 //	_, err := store.Touch(ctx, "cart/7", kv.TTL(time.Hour))
 //
-// It is a [KV.Txn] that writes the value back, so it never undoes another write or revives an expired
-// key. The key gets a new revision, which is returned, and watchers see a Put.
+// The key keeps its value, its session and its revision, which is returned. So watchers see nothing,
+// and transactions that have read the key do not conflict.
 //
-// The error is [ErrNotFound] if the key does not exist, and otherwise one of Txn.
+// The error is [ErrNotFound] if the key does not exist, and otherwise one of [KV.Put]. It needs
+// cluster version 4.
 func (k *KV) Touch(ctx context.Context, key string, opts ...PutOption) (Rev, error) {
-	w := k.write(command.KeyPut, key, nil, opts)
-	if w.op.TTL == 0 || w.op.Kind != command.KeyPut {
-		w.refuse(consensus.ErrInvalid, "give the new lifetime with TTL or Retain, and without KeepTTL")
+	w := k.write(command.KeyTouch, key, nil, opts)
+	if w.op.TTL == 0 || w.op.Kind != command.KeyTouch || w.op.Session != 0 {
+		w.refuse(consensus.ErrInvalid, "give the new lifetime with TTL or Retain, and without KeepTTL or Ephemeral")
 	}
-	if w.bad != nil {
-		return 0, fmt.Errorf("touch %s: %w", display.Quote(key), w.bad)
-	}
-	var once []TxnOption
-	if w.once != nil {
-		once = append(once, OnceKeyOf(w.once.id, digested(&command.Txn{Checks: w.checks, Ops: []command.KeyOp{w.op}})))
-		w.once = nil
-	}
-	rewrite := func(tx *Tx) error {
-		e, err := tx.Get(key)
-		if errors.Is(err, ErrNotFound) {
-			return ErrNotFound
-		}
-		same := w
-		if same.op.Value = e.Value; same.op.Session == 0 {
-			same.op.Session = tx.reads[w.op.Key].session
-		}
-		tx.add(same)
-		return err
-	}
-	rev, err := k.Txn(ctx, rewrite, once...)
-	if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
-		rev, err = k.Txn(ctx, rewrite, once...) // the key's session may have ended after the read
-	}
-	if err != nil {
-		return 0, fmt.Errorf("touch %s: %w", display.Quote(key), err)
-	}
-	return rev, nil
+	return commit(ctx, k, request{verb: "touch", key: key, once: w.once}, func(done []command.KeyDone, _ Rev) Rev { return Rev(done[0].Rev) }, w)
 }

@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"bytes"
+	"context"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -91,14 +92,39 @@ func TestTouchUndoesNoConcurrentUpdate(t *testing.T) {
 	})
 }
 
+func TestTouchExtendsAKeyThatIsBeingWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Links(roundTrip(2*time.Millisecond)))
+		lead := c.Index(c.WaitLeader(t.Context()))
+		writer, toucher := c.Node(lead).KV(""), c.Node((lead+1)%3).KV("")
+		require.NoError(t, second(toucher.Put(t.Context(), "k", nil, kv.TTL(3*time.Second))))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		defer cancel()
+		writing.Go(func() {
+			for ctx.Err() == nil {
+				_, _ = writer.Put(ctx, "k", []byte("v"), kv.KeepTTL())
+			}
+		})
+		time.Sleep(10 * time.Millisecond)
+		require.NoError(t, second(toucher.Touch(ctx, "k", kv.TTL(time.Hour))))
+		requireTTL(t, toucher, "k", time.Hour)
+	})
+}
+
 func TestTouchTakesTheOptionsOfAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, k, hour := t.Context(), nodetest.New(t, 1).Node(0).KV(""), kv.TTL(time.Hour)
+		n := nodetest.New(t, 1).Node(0)
+		ctx, k, hour := t.Context(), n.KV(""), kv.TTL(time.Hour)
 		old, err := k.Put(ctx, "k", nil)
 		require.NoError(t, err)
 		rev, err := k.Touch(ctx, "k", hour, kv.IfRev(old), kv.OnceKey("once"))
 		require.NoError(t, err)
-		require.ErrorIs(t, second(k.Touch(ctx, "k", hour, kv.IfRev(old))), kv.ErrConflict)
+		require.Equal(t, old, rev)
+		require.ErrorIs(t, second(k.Touch(ctx, "k", hour, kv.IfRev(old+1))), kv.ErrConflict)
+		s, err := n.Session(ctx, time.Minute)
+		require.NoError(t, err)
 		require.NoError(t, second(k.Delete(ctx, "k")))
 		again, err := k.Touch(ctx, "k", hour, kv.IfRev(old), kv.OnceKey("once"))
 		require.NoError(t, err)
@@ -109,6 +135,7 @@ func TestTouchTakesTheOptionsOfAWrite(t *testing.T) {
 		for name, err := range map[string]error{
 			"no lifetime":       second(k.Touch(ctx, "k")),
 			"touch and keep":    second(k.Touch(ctx, "k", hour, kv.KeepTTL())),
+			"touch and session": second(k.Touch(ctx, "k", hour, kv.Ephemeral(s))),
 			"delete and keep":   second(k.Delete(ctx, "k", kv.KeepTTL())),
 			"append and keep":   second(k.Append(ctx, "d/", nil, kv.KeepTTL())),
 			"TTL of no key":     second(k.TTL(ctx, "")),
@@ -126,11 +153,11 @@ func TestTouchTakesTheOptionsOfAWrite(t *testing.T) {
 	})
 }
 
-func TestBelowVersion4ATTLIsExtendedButNeitherReadNorKept(t *testing.T) {
+func TestBelowVersion4ATTLIsNotReadKeptOrExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, k := t.Context(), atVersion(t, version.Third).KV("")
-		require.NoError(t, second(k.Put(ctx, "k", []byte("v"), kv.TTL(time.Second))))
-		require.NoError(t, second(k.Touch(ctx, "k", kv.TTL(time.Hour))))
+		require.NoError(t, second(k.Put(ctx, "k", []byte("v"), kv.TTL(time.Hour))))
+		require.ErrorIs(t, second(k.Touch(ctx, "k", kv.TTL(time.Second))), consensus.ErrVersion)
 		require.ErrorIs(t, second(k.TTL(ctx, "k")), consensus.ErrVersion)
 		require.ErrorIs(t, second(k.Put(ctx, "k", nil, kv.KeepTTL())), consensus.ErrVersion)
 		require.ErrorIs(t, second(kv.MapOf[int](k).Update(ctx, "n", func(*int) error { return nil }, kv.KeepTTL())), consensus.ErrVersion)

@@ -25,10 +25,9 @@ type Tx struct {
 
 // seen is what a key was at its first read: it stays that for the whole run.
 type seen struct {
-	entry   Entry
-	err     error // in Tx.reads, nil or ErrNotFound
-	mark    uint8 // whether others were queued for the key; 0 if the cluster has no turns
-	session command.SessionID
+	entry Entry
+	err   error // in Tx.reads, nil or ErrNotFound
+	mark  uint8 // whether others were queued for the key; 0 if the cluster has no turns
 }
 
 // TxnOption is an option of Txn.

@@ -309,7 +309,7 @@ func judge[T any](r *request, txn *command.Txn, res command.Result, give func([]
 		return v, r.failed
 	case res.Code == command.Refused:
 		return v, r.tasks.refusal(r.what(), res)
-	case res.Code != command.OK && !r.free && txn.Ops[0].Kind == command.KeyDelete:
+	case res.Code != command.OK && !r.free && (txn.Ops[0].Kind == command.KeyDelete || txn.IsTouch()):
 		return v, refusal(r.what(), ErrNotFound, res)
 	case res.Code != command.OK:
 		return v, refusal(r.what(), ErrConflict, res)

@@ -39,6 +39,6 @@ func (h *Handler) allow(ctx context.Context, c *caller, req *pb.AllowRequest) (*
 	r, err := limit.New(h.keeper, &h.leases, req.Name, terms).Allow(ctx, req.Key, int(cmp.Or(req.Tokens, 1)), opts...)
 	return &pb.AllowResponse{
 		Allowed: r.OK, Remaining: uint32(min(r.Remaining, math.MaxInt32)),
-		RetryAfterMs: toMillis(r.RetryAfter + time.Millisecond - 1), ResetAfterMs: toMillis(r.ResetAfter + time.Millisecond - 1),
+		RetryAfterMs: toMillis(r.RetryAfter + time.Millisecond - 1), ResetAfterMs: uint64((r.ResetAfter + time.Millisecond - 1).Milliseconds()),
 	}, err
 }

@@ -30,11 +30,10 @@ func (h *Handler) touch(ctx context.Context, c *caller, req *pb.TouchRequest) (*
 		return nil, err
 	}
 	if opts = append(opts, kv.TTL(fromMillis(req.TtlMs))); req.IfRevision != nil {
+		if err := h.authorize(c, 0, reading(permit.Key, req.Key)); err != nil {
+			return nil, err
+		}
 		opts = append(opts, kv.IfRev(kv.Rev(*req.IfRevision)))
-	}
-	// Touch reads the value and writes it back. This checks the permission, and charges the memory.
-	if _, err := h.get(ctx, c, &pb.GetRequest{Key: req.Key}); err != nil {
-		return nil, err
 	}
 	rev, err := h.keys.Touch(ctx, req.Key, opts...)
 	return &pb.WriteResponse{Revision: uint64(rev)}, guardError(err)

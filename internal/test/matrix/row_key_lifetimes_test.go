@@ -43,17 +43,17 @@ func useKeyLifetimes(name string) program {
 			}
 			deleted, err := store.DeletePrefix(ctx, "")
 			c.check("deleted", err != nil || deleted == 2 || c.undone(), "it counted %d keys", deleted)
-			return p.frees(err)
+			return except(p.frees(err), consensus.ErrVersion)
 		}, nil
 	}
 }
 
 func extendAndWatch(ctx context.Context, c *call, store *kv.KV) error {
 	if _, err := store.Touch(ctx, "k", kv.TTL(3*time.Hour)); err != nil {
-		return c.frees(err)
+		return except(c.frees(err), consensus.ErrVersion)
 	}
 	if _, err := store.Put(ctx, "k", []byte("a"), kv.KeepTTL()); err != nil {
-		return except(c.frees(err), consensus.ErrVersion)
+		return c.frees(err)
 	}
 	left, err := store.TTL(ctx, "k")
 	if err != nil {

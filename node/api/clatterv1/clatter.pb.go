@@ -1776,7 +1776,7 @@ type AllowResponse struct {
 	Remaining    uint32                 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
 	RetryAfterMs uint32                 `protobuf:"varint,3,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	// The time until the bucket is full. It is 0 below cluster version 4.
-	ResetAfterMs  uint32 `protobuf:"varint,4,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
+	ResetAfterMs  uint64 `protobuf:"varint,4,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1832,7 +1832,7 @@ func (x *AllowResponse) GetRetryAfterMs() uint32 {
 	return 0
 }
 
-func (x *AllowResponse) GetResetAfterMs() uint32 {
+func (x *AllowResponse) GetResetAfterMs() uint64 {
 	if x != nil {
 		return x.ResetAfterMs
 	}
@@ -3459,7 +3459,7 @@ const file_clatter_proto_rawDesc = "" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\rR\tremaining\x12$\n" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rR\fretryAfterMs\x12$\n" +
-	"\x0ereset_after_ms\x18\x04 \x01(\rR\fresetAfterMs\"\x93\x03\n" +
+	"\x0ereset_after_ms\x18\x04 \x01(\x04R\fresetAfterMs\"\x93\x03\n" +
 	"\x11SubmitTaskRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x122\n" +
 	"\apayload\x18\x02 \x01(\v2\x16.google.protobuf.ValueH\x00R\apayload\x12#\n" +
