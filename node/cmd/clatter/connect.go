@@ -287,6 +287,8 @@ func (a *app) refusal(ctx context.Context) error {
 	reason = cmp.Or(reason, "has another secret, certificate authority or cluster name")
 	advice := "check --secret or --secret-file, --cluster, and the --tls flags"
 	switch secret := a.conn.secret; {
+	case strings.HasPrefix(reason, "has the same secret, but"):
+		advice = "set --cluster or CLATTER_CLUSTER to the name of the cluster"
 	case secret == "" && a.conn.secretFile == "":
 		advice = "no secret was given: set CLATTER_SECRET or --secret-file, and --cluster if the cluster has a name"
 	case secret != address.Trim(secret):

@@ -43,7 +43,7 @@ func TestAConnectionThatFailsSaysWhyAndWritesNothing(t *testing.T) {
 		{"CLATTER_SECRET=" + strings.Repeat("x", 32), "", "has a different secret", exitRefused},
 		{"CLATTER_SECRET=", "", "no secret was given", exitRefused},
 		{"CLATTER_SECRET=" + testSecret + "\r", "", "white space or quotes", exitRefused},
-		{"CLATTER_CLUSTER=other", "", `its cluster name is not "other"`, exitRefused},
+		{"CLATTER_CLUSTER=other", "", `its cluster name is not "other"; set --cluster`, exitRefused},
 		{"CLATTER_ADDR=" + silentAddr(t), "--timeout=300ms", "no node answers at 127.0.0.1:", exitUnavailable},
 		{"CLATTER_ADDR=", "", "no address", exitUsage},
 		{"CLATTER_ADDR=http://127.0.0.1:1/clatter", "", "not an HTTP URL", exitUsage},

@@ -165,7 +165,7 @@ func kvPutCommand(a *app) *cobra.Command {
 				}
 				return a.online(func(ctx context.Context, n *node.Node, _ []string) error {
 					rev, err := n.KV("").Touch(ctx, args[0], opts...)
-					return a.reportPut(ctx, n, args[0], rev, err)
+					return a.reportPut(ctx, n, "Renewed", args[0], rev, err)
 				})(cmd, args)
 			}
 			limit := kv.MaxValue
@@ -183,7 +183,7 @@ func kvPutCommand(a *app) *cobra.Command {
 			}
 			return a.online(func(ctx context.Context, n *node.Node, _ []string) error {
 				rev, err := n.KV("").Put(ctx, args[0], value, opts...)
-				return a.reportPut(ctx, n, args[0], rev, err)
+				return a.reportPut(ctx, n, "Set", args[0], rev, err)
 			})(cmd, args)
 		},
 	}
@@ -203,12 +203,12 @@ func kvPutCommand(a *app) *cobra.Command {
 }
 
 // reportPut prints and audits the result of a write.
-func (a *app) reportPut(ctx context.Context, n *node.Node, key string, rev kv.Rev, err error) error {
+func (a *app) reportPut(ctx context.Context, n *node.Node, verb, key string, rev kv.Rev, err error) error {
 	if err != nil {
 		return kvError(err)
 	}
 	attach.Audit(ctx, n, audit.PutKey, key)
-	return a.printLine(viewOfKey(key, rev), "Set %s at revision %d.", display.Quote(key), rev)
+	return a.printLine(viewOfKey(key, rev), "%s %s at revision %d.", verb, display.Quote(key), rev)
 }
 
 // libraryKeys begins the keys in which barriers, once and other packages keep their state.

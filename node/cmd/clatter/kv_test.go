@@ -98,5 +98,5 @@ func TestKVReadsKeepsAndExtendsATTLWhileOneKeyIsWatched(t *testing.T) {
 
 	c.ok(t, "kv", "del", "ttl/a")
 	p.await(t, "delete")
-	require.Regexp(t, `^\d+ put "ttl/a" "x"\n(\d+ put "ttl/a" "y"\n){2}\d+ delete "ttl/a"\n$`, p.stop(t).stdout)
+	require.Regexp(t, `^\d+ put "ttl/a" "x"\n\d+ put "ttl/a" "y"\n\d+ delete "ttl/a"\n$`, p.stop(t).stdout)
 }
