@@ -1,7 +1,8 @@
 // Package node makes your process a member of a cluster that shares locks, leader elections, keys,
 // rate limits and task queues. There is no server to run.
 //
-// [Run] starts a node, calls your functions, and leaves the cluster on SIGINT or SIGTERM:
+// [Run] starts a node and calls your functions. It leaves the cluster when all of them have returned
+// or one has failed, when ctx ends, or on SIGINT or SIGTERM:
 //
 //	cfg := node.Config{
 //		Name:       "a",
@@ -12,9 +13,13 @@
 //		SecretFile: "/etc/app/clatter.secret",
 //	}
 //	return node.Run(ctx, cfg, func(ctx context.Context, n *node.Node) error {
-//		return n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error {
+//		err := n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error {
 //			return sendInvoice(ctx, h.Token()) // ctx ends before another node gets the lock
 //		})
+//		if err == nil {
+//			<-ctx.Done() // stay a member, because the other nodes need this one's vote
+//		}
+//		return err
 //	})
 //
 // Give each node its own Name, Listen and Dir, and all of them the same Join, Expect and secret. The
