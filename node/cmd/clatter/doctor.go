@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
@@ -20,7 +21,8 @@ func doctorCommand(a *app) *cobra.Command {
 		Use:   "doctor",
 		Short: "Say what is wrong and what to do",
 		Long: `Ask every node about its health, and say what is wrong and what to do. It needs no
-quorum and changes nothing.
+quorum and changes nothing. The commands that it advises repeat its address and the
+connection flags that you typed, except for --secret.
 
 The exit code is 9 if there is an error or a warning. Notes do not count.`,
 		GroupID: groupInspect,
@@ -46,6 +48,22 @@ func (a *app) doctor(n *node.Node) *doctor.Doctor {
 	return d
 }
 
+// connectionFlags returns the flags with which another command reaches the same cluster, except for
+// the secret. An address from a variable is included, because that may have been set for this run only.
+func (a *app) connectionFlags() (words []string) {
+	for _, addr := range a.conn.addrs {
+		words = append(words, "--addr", addr)
+	}
+	var all cobra.Command
+	new(connection).addFlags(&all)
+	a.flags.Visit(func(f *pflag.Flag) {
+		if all.PersistentFlags().Lookup(f.Name) != nil && f.Name != "addr" && f.Name != "secret" {
+			words = append(words, "--"+f.Name, f.Value.String())
+		}
+	})
+	return words
+}
+
 // diagnosis is the output of "clatter doctor".
 type diagnosis struct {
 	Healthy  bool             `json:"healthy"`
@@ -55,10 +73,19 @@ type diagnosis struct {
 func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (err error) {
 	d := diagnosis{Findings: findings, Healthy: !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Severity != doctor.Note })}
 	var paragraphs []*table
-	for _, f := range findings {
+	flags, advises := a.connectionFlags(), false
+	for i := range findings {
+		f := &findings[i]
+		f.Action = doctor.WithFlags(f.Action, flags)
+		advises = advises || strings.Contains(f.Action, "'clatter ")
 		t := newTable()
 		t.add(cell{fmt.Sprintf("%-7s", strings.ToUpper(string(f.Severity))), map[doctor.Severity]color{doctor.Error: red, doctor.Warning: yellow}[f.Severity]}, f.Problem)
 		t.add(" ", f.Action)
+		paragraphs = append(paragraphs, t)
+	}
+	if advises && a.flags.Changed("secret") {
+		t := newTable()
+		t.add("The secret is not shown. Add --secret to these commands, or set CLATTER_SECRET.")
 		paragraphs = append(paragraphs, t)
 	}
 	if d.Healthy {

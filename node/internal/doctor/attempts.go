@@ -17,7 +17,8 @@ const (
 
 // attempts combines what the cluster's state and the nodes say about the attempts of one queue.
 type attempts struct {
-	idle     bool // the state has no unfinished task
+	subject  string // the queue's name if the state has it: commands and pages do not find a volatile queue
+	idle     bool   // the state has no unfinished task
 	retrying int
 	failing  []string // nodes with a long streak
 	blocking []string // nodes with a hung handler under a limit of 1
@@ -47,7 +48,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 	}
 	for _, q := range e.State.Queues.First {
 		a := all[q.Name]
-		a.retrying, a.idle = q.Retry, q.Ready+q.Scheduled+q.Running+q.Retry == 0
+		a.subject, a.retrying, a.idle = q.Name, q.Retry, q.Ready+q.Scheduled+q.Running+q.Retry == 0
 		if q.OldestRunning > a.oldest+time.Minute { // on a node that has not reported it
 			a.oldest, a.oldestOn = q.OldestRunning, ""
 		}
@@ -71,17 +72,17 @@ func (e *examination) checkFailing(queue string, a attempts) {
 		if a.retrying >= manyRetries || len(a.failing) > 0 {
 			severity = Warning
 		}
-		e.reportOn(queue, severity, "failing_tasks", "Read the errors with "+Command("tasks list --state retry", queue)+", and fix the cause. The tasks are retried by themselves.",
+		e.reportOn(a.subject, severity, "failing_tasks", "Read the errors with "+Command("tasks list --state retry", queue)+", and fix the cause. The tasks are retried by themselves.",
 			"Queue %s has %s waiting for a retry after a failed attempt.", display.Quote(queue), display.Count(a.retrying, "task"))
 	case len(a.failing) > 0 && !a.idle:
-		e.reportOn(queue, Warning, "failing_tasks", "Read the errors in the log there, and fix the cause. The tasks are retried by themselves.",
+		e.reportOn(a.subject, Warning, "failing_tasks", "Read the errors in the log there, and fix the cause. The tasks are retried by themselves.",
 			"The recent attempts of queue %s have all failed on %s.", display.Quote(queue), strings.Join(a.failing[:min(len(a.failing), maxRepeats)], ", "))
 	}
 }
 
 func (e *examination) checkRunning(queue string, a attempts) {
 	if len(a.blocking) > 0 {
-		e.reportOn(queue, Warning, "queue_blocked", "The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
+		e.reportOn(a.subject, Warning, "queue_blocked", "The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
 			"Queue %s has a hung handler on %s. It keeps other tasks from starting, because Workers.N or Concurrency is 1.",
 			display.Quote(queue), strings.Join(a.blocking[:min(len(a.blocking), maxRepeats)], ", "))
 		return
@@ -96,6 +97,10 @@ func (e *examination) checkRunning(queue string, a attempts) {
 	if a.oldestOn != "" {
 		where = " on " + a.oldestOn
 	}
-	e.reportOn(queue, severity, "long_attempt", "Find the task with "+Command("tasks list --state running", queue)+" or in the node's log. If it hangs, set a Timeout that the handler obeys, and restart the node.",
+	find := "in the node's log"
+	if a.subject != "" {
+		find = "with " + Command("tasks list --state running", queue) + " or " + find
+	}
+	e.reportOn(a.subject, severity, "long_attempt", "Find the task "+find+". If it hangs, set a Timeout that the handler obeys, and restart the node.",
 		"An attempt of queue %s has been running%s for %s.", display.Quote(queue), where, display.Duration(a.oldest))
 }

@@ -52,6 +52,16 @@ func (d *Doctor) restoring(ctx context.Context) bool {
 	return false
 }
 
+// saveBackup returns the command that saves a backup now. The file's name has the time, because the
+// command refuses to replace an earlier backup.
+func (e *examination) saveBackup() string {
+	file := e.now.UTC().Format("clatter-20060102-150405.backup")
+	if e.NoQuorum != nil {
+		return Command("backup save --stale", file)
+	}
+	return Command("backup save", file)
+}
+
 func (e *examination) checkBackups() {
 	views := e.backupViews()
 	if len(views) == 0 || e.restorer() != nil { // see checkQuorum
@@ -71,7 +81,7 @@ func (e *examination) checkBackups() {
 	}
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld
-		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run 'clatter backup save clatter.backup' before you stop the cluster.",
+		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run "+e.saveBackup()+" before you stop the cluster.",
 			"No backup has been saved for %s, and the interval is %s.", display.Duration(newest.Age), display.Duration(newest.Interval))
 	}
 	if i := slices.IndexFunc(views, func(v *nodeView) bool { return v.Backups.TooSlow }); i >= 0 {

@@ -9,7 +9,10 @@ import (
 
 var (
 	bareWord  = regexp.MustCompile(`^[\pL\pN_./:@+,-]+$`)
-	plainText = regexp.MustCompile("^[^\\pC\\p{Zl}\\p{Zp}\\x{FFFD}'\"`$!\\\\]*$") // nothing that double quotes leave special, or that is invisible
+	plainText = regexp.MustCompile("^[^\\pC\\p{Zl}\\p{Zp}\\x{FFFD}\"`$!\\\\]*$") // nothing that double quotes leave special, or that is invisible
+
+	// commandLine matches a command with its quotes, so that nothing in an argument counts as another command.
+	commandLine = regexp.MustCompile(`'clatter (?:"[^"]*"|\$'[^']*'|[^'])*'`)
 )
 
 // Command returns a command line, between single quotes, that can be pasted into a shell. The verb
@@ -23,6 +26,17 @@ func Command(verb string, args ...string) string {
 		flags = len(verb)
 	}
 	return "'clatter " + verb[:flags] + shellWords(args) + verb[flags:] + "'"
+}
+
+// WithFlags adds flags, which are the words of a command line, to each command in a finding's Action
+// that does more than print help.
+func WithFlags(action string, flags []string) string {
+	return commandLine.ReplaceAllStringFunc(action, func(line string) string {
+		if strings.HasSuffix(line, " --help'") && !strings.Contains(line, " -- ") {
+			return line
+		}
+		return "'clatter" + shellWords(flags) + strings.TrimPrefix(line, "'clatter")
+	})
 }
 
 // shellWords quotes each argument for a shell, and puts a space before it.

@@ -44,8 +44,10 @@ type Finding struct {
 	Problem  string   `json:"problem"`
 	Action   string   `json:"action"`
 
-	// Subject is the name of the queue, saga, service or shard group that the finding is about, if any.
+	// Subject is the name of the lock, durable queue, saga, service or shard group that the finding
+	// is about, if any. Kind is "semaphore" if it names a semaphore, since a lock may have that name too.
 	Subject string `json:"subject,omitempty"`
+	Kind    string `json:"kind,omitempty"`
 
 	// Public is Problem without the text that may quote stored values.
 	Public string `json:"-"`

@@ -36,13 +36,6 @@ func (d *Doctor) readLocks(ctx context.Context, e *examination) error {
 	return nil
 }
 
-func lockName(name string) any {
-	if strings.HasPrefix(name, once.Prefix) { // the rest is an idempotency key
-		return hidden(display.Quote(name))
-	}
-	return display.Quote(name)
-}
-
 func (e *examination) checkLocks() {
 	if e.locks == nil {
 		e.locks = slices.Concat(e.State.Locks.First, e.State.Semaphores.First)
@@ -51,13 +44,22 @@ func (e *examination) checkLocks() {
 		if len(l.Holders) == 0 || len(l.Waiters) == 0 || inspect.HidesLock("", l.Name) {
 			continue
 		}
-		if held, waited := e.now.Sub(l.Holders[0].Since), e.now.Sub(l.Waiters[0].Since); min(held, waited) > longWait {
-			action := "Check whether the holder is stuck."
-			if _, secret := lockName(l.Name).(hidden); !secret {
-				action += " If so, " + Command("locks revoke", l.Name) + " takes the lock from it."
-			}
-			e.report(Warning, "lock_wait", action,
-				"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, lockName(l.Name), display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
+		held, waited := e.now.Sub(l.Holders[0].Since), e.now.Sub(l.Waiters[0].Since)
+		if min(held, waited) <= longWait {
+			continue
 		}
+		subject, kind, name, action := l.Name, "", any(display.Quote(l.Name)), "Check whether the holder is stuck."
+		switch {
+		case strings.HasPrefix(l.Name, once.Prefix): // the rest is an idempotency key
+			subject, name = "", hidden(display.Quote(l.Name))
+		case l.Permits > 0: // a lock may have the same name
+			kind = "semaphore"
+			action += " If so, " + Command("locks revoke --semaphore", l.Name) + " takes the permits from all holders."
+		default:
+			action += " If so, " + Command("locks revoke", l.Name) + " takes the lock from it."
+		}
+		e.reportOn(subject, Warning, "lock_wait", action,
+			"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, name, display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
+		e.findings[len(e.findings)-1].Kind = kind
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 func (e *examination) checkMembers() {
@@ -63,11 +64,16 @@ func (e *examination) checkVersions() {
 		}
 	}
 	older := e.Names(func(m Member) bool { return m.Up() && m.BuildLevel != 0 && m.BuildLevel < newest })
-	switch version := e.Raft.ClusterVersion; {
+	switch current := e.Raft.ClusterVersion; {
 	case len(older) > 0:
 		e.report(Note, "upgrade", "Finish the upgrade, or roll it back.", "%s running an older build than the other nodes.", namesAre(older))
-	case version != 0 && version < newest:
-		e.report(Note, "upgrade", "Wait for FinalizeAfter, or run 'clatter version finalize' once you will not roll back.",
-			"All nodes support cluster version %d, but the cluster is at version %d.", newest, version)
+	case current != 0 && current < newest:
+		action := "Wait for FinalizeAfter, or run 'clatter version finalize' once you will not roll back."
+		if down := e.Names(func(m Member) bool { return !m.Up() && m.Role != RoleClient }); len(down) > 0 {
+			action = "Start or remove " + someNames(down) + " first. The version cannot be raised while a voter or standby is down."
+		} else if newest != version.Newest { // the command asks for its own build level
+			action = "Wait for FinalizeAfter, or install the clatter program of the nodes' build, which can finalize the upgrade."
+		}
+		e.report(Note, "upgrade", action, "All nodes support cluster version %d, but the cluster is at version %d.", newest, current)
 	}
 }

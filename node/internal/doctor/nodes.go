@@ -37,7 +37,7 @@ func (e *examination) checkNodes() {
 				"The machine of %s no longer has the address that the node advertises, so other nodes cannot dial it.", v.name)
 		}
 		if v.DirLost != "" {
-			e.report(Error, "directory_lost", "Run 'clatter backup save clatter.backup' now. Then restart the affected nodes one at a time, each when the previous one is ready.",
+			e.report(Error, "directory_lost", "Run "+e.saveBackup()+" now. Then restart the affected nodes one at a time, each when the previous one is ready.",
 				"The files in the data directory of %s were deleted, moved or replaced, so a restart loses its state.", v.name)
 		}
 		if v.SocketShortage != "" {

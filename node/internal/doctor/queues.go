@@ -115,7 +115,7 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 		e.reportOn(q.Name, Warning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
 	}
 	if q.OverdueSchedules > 0 {
-		e.reportOn(q.Name, Warning, "schedule_overdue", "Find it with 'clatter schedules'. Start a program that registers it, or read the log of one that does.",
+		e.reportOn(q.Name, Warning, "schedule_overdue", "Find it with "+Command("schedules list", q.Name)+". Start a program that registers it, or read the log of one that does.",
 			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
 	}
 	if dead := q.Dead - q.Expired; dead > 0 { // a redrive leaves expired tasks alone
