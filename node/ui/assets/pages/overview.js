@@ -43,14 +43,19 @@ const FINDING_PAGES = [
   [/^saga_/, 'Show the saga', 'sagas'],
   [/^service_/, 'Show the service', 'service'],
   [/^shards_/, 'Show the shard group', 'shardgroup'],
-  [/^lock_wait$/, 'Show the locks', 'locks'],
+  [/^lock_wait$/, 'Show the holders and waiters', 'lock'],
   [/^twophase_/, 'Show the transactions', 'transactions'],
   [/^(site|mirror)_/, 'Show the sites', 'sites'],
 ];
 
-function pageLink({check, subject}) {
+// A finding has no subject if it is about a volatile queue or a hidden name. It links to the list.
+const LIST_PAGES = {queue: 'queues', lock: 'locks'};
+
+function pageLink({check, subject, kind}) {
   const [, text, page, params] = FINDING_PAGES.find(([pattern]) => pattern.test(check)) ?? [];
-  return page && h('a', {href: href(page, {name: subject, ...params})}, text);
+  const list = !subject && LIST_PAGES[page];
+  if (list) return h('a', {href: href(list)}, `Show the ${list}`);
+  return page && h('a', {href: href(page, {name: subject, kind, ...params})}, text);
 }
 
 function findings({time, findings, err}) {
