@@ -17,7 +17,7 @@ import (
 )
 
 func TestMoreNodesThanExpectFormOneClusterByMulticast(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	netns.Run(t, func(t *testing.T) {
 		for _, dir := range []string{"", t.TempDir()} {
 			requireOneClusterOnLAN(t, 7, dir)

@@ -114,6 +114,7 @@ func (s *contest) requireFair(t *testing.T, callers []int) {
 }
 
 func TestEveryNodeGetsItsShareOfAContendedKey(t *testing.T) {
+	testsize.Large(t)
 	for name, tc := range map[string]struct {
 		roundTrip, far time.Duration // far is that of the node after the leader
 		callers        []int         // by node, counted from the leader

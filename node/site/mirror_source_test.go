@@ -227,7 +227,7 @@ func TestAMirrorFollowsAReformedSourceOnlyIfItsStateSurvived(t *testing.T) {
 
 // An empty state takes its incarnation from the clock, so within one hour it gets the same one again.
 func TestAMirrorKeepsItsCopyWhenItsSourceContinuesEmptyInTheSameIncarnation(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		time.Sleep(time.Until(time.Date(2030, time.January, 1, 0, 10, 0, 0, time.UTC)))

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -58,6 +59,7 @@ func everyNodeWorks(t *testing.T, c *enginetest.Cluster, limit time.Duration) {
 func termOf(n *enginetest.Node) uint64 { return n.Engine.Status().Term }
 
 func TestLateNodesKeepTheirLeaderAndTheirCallsSucceed(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	for _, voters := range []int{3, 5} {
 		for _, who := range []string{"all", "voters", "followers", "the node without a vote"} {

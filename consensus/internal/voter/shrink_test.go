@@ -94,7 +94,7 @@ func (c *shrinking) requireNoSnapshot(during func()) {
 }
 
 func TestStorageShrinksWithTheState(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const idle = 30 * time.Second
 	deleted := func(c *shrinking) {

@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestTheYoungerOfTwoAgentsThatBootstrappedAloneExits(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	dir := t.TempDir()
 	seeds := filepath.Join(dir, "seeds")

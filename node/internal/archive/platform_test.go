@@ -138,7 +138,7 @@ func schedules(t *testing.T, test func(f *fleet, random *rand.Rand)) {
 }
 
 func TestMoreInstancesThanExpectFormOneCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		p, began := newPlatform(f, false), time.Now()
 		p.add(testsize.Pick(10, 300))
@@ -160,7 +160,7 @@ func TestAnInstanceThatCrashedBeforeTheBootstrapIsNotAwaited(t *testing.T) {
 }
 
 func TestAMajorityOfNewInstancesDoesNotBootstrapBesideACluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		p := newPlatform(f, false)
 		f.network.Partition(addrs(f.ready(p.add(3)...)), p.next(4))
@@ -260,7 +260,7 @@ func TestAPartitionNeverPassesForUnlistedVoters(t *testing.T) {
 }
 
 func TestAnOperatorConfirmsALossThatIsNotCertain(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		p := newPlatform(f, false)
 		nodes := f.ready(p.add(3)...)

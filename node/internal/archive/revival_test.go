@@ -63,7 +63,7 @@ func TestAClusterContinuesFromItsSurvivor(t *testing.T) {
 }
 
 func TestAClusterContinuesFromTheStoreIfThatIsNewer(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		nodes := f.ready(f.launch(3)...)
 		f.network.Partition(addrs(nodes[:1]), addrs(nodes[1:]))

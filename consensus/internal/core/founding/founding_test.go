@@ -221,7 +221,7 @@ func (w *world) living() (n int) {
 }
 
 func TestAtMostOneClusterIsFounded(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, c := range []struct {
 		n, expect, late int
 		durable         bool

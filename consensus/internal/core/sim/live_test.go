@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestAMajoritySufficesWhateverStaysBroken(t *testing.T) {
+	testsize.Large(t)
 	sum := spread(t, *seeds/2, func(t *testing.T, seed uint64) Stats {
 		r := runs(t, Config{Seed: seed, Steps: *steps, Alive: true})
 		require.NoError(t, r.Err, "seed %d", seed)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // mutantNames is the list of the ways to break the system that must be noticed.
@@ -66,9 +68,7 @@ func exposing(m mutant) Config {
 }
 
 func TestEveryMutantIsCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("searches seeds for each mutant")
-	}
+	testsize.Large(t)
 	var searched []mutant
 	for m := sound + 1; m < mutants; m++ {
 		if !scripted[m] && m != hintWithoutTerm && (*rare || !slowToFind[m]) { // see contest_test.go

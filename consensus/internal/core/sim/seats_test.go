@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestVotesChangeHandsAndNoPromiseBreaks(t *testing.T) {
+	testsize.Large(t)
 	var trace io.Writer
 	if *seeds == 1 && testing.Verbose() {
 		trace = os.Stdout

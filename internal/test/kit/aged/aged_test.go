@@ -24,7 +24,7 @@ func eachVersion(t *testing.T, test func(t *testing.T, v int)) {
 
 // Observing every value is slow, so this test leaves out the bulk of the records that are all alike.
 func TestEveryStoredFieldIsSetAndEveryTableExceedsABatch(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	eachVersion(t, func(t *testing.T, v int) {
 		if v < version.Newest { // closed versions gain no fields
 			testsize.Large(t)

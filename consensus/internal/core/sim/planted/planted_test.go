@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestEveryBugFitsItsSource(t *testing.T) {
@@ -22,9 +24,7 @@ func TestEveryBugFitsItsSource(t *testing.T) {
 }
 
 func TestEveryBugIsCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("links a test binary for each package")
-	}
+	testsize.Large(t)
 	t.Parallel()
 	overlay := writeOverlay(t)
 	byPackage := map[string][]bug{}
