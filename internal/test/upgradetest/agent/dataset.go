@@ -54,6 +54,7 @@ var features = []feature{
 type manifest struct {
 	Level     int // the dataset has the features of this release
 	Schedules bool
+	ClockLag  time.Duration // of the cluster clock before the dataset was filled, if Level is 1
 	Notes     map[string]json.RawMessage
 }
 
@@ -73,6 +74,7 @@ type dataset struct {
 func fill(ctx context.Context, n *node.Node, path string, level int, schedules bool) {
 	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
 	d.manifest = manifest{Level: level, Schedules: schedules, Notes: map[string]json.RawMessage{}}
+	d.ClockLag = d.clockLag()
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
 	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))
 }
@@ -123,37 +125,63 @@ func (d *dataset) unchanged(what string, v any) {
 	if d.filling {
 		d.note(what, v)
 	} else {
-		expectSuperset(what, noted[any](d, what), decode[any](must(json.Marshal(v))))
+		expectSuperset(what, noted[any](d, what), decode[any](must(json.Marshal(v))), max(d.clockLag()-d.ClockLag, 0))
 	}
 }
 
-// expectSuperset compares two JSON values. The later one may have more fields.
-func expectSuperset(what string, was, now any) {
+// clockLag returns the wall clock minus the cluster clock, which grows while the cluster has no working
+// leader. At cluster version 1, delays and retries are postponed by that much. Later versions count them
+// in real time, so for their datasets it returns 0.
+func (d *dataset) clockLag() (lag time.Duration) {
+	if d.Level > 1 {
+		return 0
+	}
+	eventually("a current report", func() bool {
+		before := time.Now()
+		r, err := d.Admin().Report(d.ctx)
+		if err != nil || r.State.Stale {
+			return false
+		}
+		// A slow answer must not make the difference between two calls look smaller than it is.
+		wall := time.Now()
+		if d.filling {
+			wall = before
+		}
+		lag = time.Duration(wall.UnixNano()) - r.State.Clock
+		return true
+	})
+	return lag
+}
+
+// expectSuperset compares two JSON values. The later one may have more fields, and its times may be
+// postponed by the given duration.
+func expectSuperset(what string, was, now any, postponed time.Duration) {
 	switch was := was.(type) {
 	case map[string]any:
 		now, _ := now.(map[string]any)
 		for field := range was {
-			expectSuperset(what+"."+field, was[field], now[field])
+			expectSuperset(what+"."+field, was[field], now[field], postponed)
 		}
 	case []any:
 		now, _ := now.([]any)
 		expectEqual("length of "+what, len(now), len(was))
 		for i := range was {
-			expectSuperset(fmt.Sprintf("%s[%d]", what, i), was[i], now[i])
+			expectSuperset(fmt.Sprintf("%s[%d]", what, i), was[i], now[i], postponed)
 		}
 	default:
 		if what == "stats.Settings.DeadRetention" && was == any(json.Number("3600000000000")) {
 			return // the default of cluster version 1, which finalization raises
 		}
-		expect(reflect.DeepEqual(was, now) || sameTime(was, now), "%s: got %.80v, was %.80v", what, now, was)
+		expect(reflect.DeepEqual(was, now) || sameTime(was, now, postponed), "%s: got %.80v, was %.80v", what, now, was)
 	}
 }
 
-// sameTime allows for times that a node computes from its own clock at each read.
-func sameTime(was, now any) bool {
+// sameTime allows for times that are computed from the clocks at each read.
+func sameTime(was, now any, postponed time.Duration) bool {
+	const skew = 2 * time.Second
 	a, errA := time.Parse(time.RFC3339Nano, fmt.Sprint(was))
 	b, errB := time.Parse(time.RFC3339Nano, fmt.Sprint(now))
-	return errA == nil && errB == nil && a.Sub(b).Abs() < 2*time.Second
+	return errA == nil && errB == nil && b.After(a.Add(-skew)) && b.Before(a.Add(postponed+skew))
 }
 
 // expectNext checks that a token or epoch is the one after the noted one. A restore may skip some.
