@@ -146,7 +146,8 @@ func measure(ctx context.Context, p *plan, s settings, rounds int, binaries stri
 // runJobProcess returns the outcomes of the job's rows, up to the first that failed. There is at least one.
 func runJobProcess(ctx context.Context, j job) (outcomes []outcome, err error) {
 	// The job has its own timeout. This ends a system that ignores its context.
-	ctx, cancel := context.WithTimeout(ctx, time.Minute+j.Settings.timeout(len(j.Rows)))
+	limit := time.Minute + j.Settings.timeout(len(j.Rows))
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	syscall.Sync() // or the job would wait for what earlier ones have written
 	var out []byte
@@ -155,6 +156,9 @@ func runJobProcess(ctx context.Context, j job) (outcomes []outcome, err error) {
 		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it stops its servers
 		cmd.Stderr, cmd.WaitDelay = os.Stderr, 4*time.Second
 		out, err = cmd.Output()
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("stopped after %v without a result; check that nothing else uses the processors: %w", limit, err)
 	}
 	for line := range bytes.Lines(out) {
 		// Some libraries log to standard output.
