@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -188,6 +190,7 @@ func (l *load) audit(ctx context.Context, restored bool) {
 			last = token
 		}
 	}
+	payloads := map[wq.TaskID]string{}
 	sums, total, attempts := map[string]bool{}, must(l.n.Counter("rounds").Get(ctx)), int64(0)
 	for line := range strings.Lines(string(must(os.ReadFile(l.journal.Name())))) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), " ")
@@ -208,9 +211,15 @@ func (l *load) audit(ctx context.Context, restored bool) {
 			expect(keys[result].Rev != 0, "the acknowledged key %s is lost", result)
 		case "task":
 			if strings.HasPrefix(id, l.n.Name()+"-") {
-				check(awaitEcho(ctx, l.durable, wq.TaskID(result), id))
+				expect(payloads[wq.TaskID(result)] == "", "two submits returned task %s", result)
+				payloads[wq.TaskID(result)] = id
 			}
 		}
+	}
+	// A slow host runs the load for longer and also answers later. Concurrent reads share their round
+	// trips, so that the audit does not take the product of the two.
+	for tasks := range slices.Chunk(slices.Sorted(maps.Keys(payloads)), 128) {
+		concurrently(tasks, func(task wq.TaskID) { check(awaitEcho(ctx, l.durable, task, payloads[task])) })
 	}
 	expect(len(sums) > 0 && total <= attempts, "the counter is %d after %d increments, of which %d were acknowledged", total, attempts, len(sums))
 	eventually("all tasks to finish", func() bool {
