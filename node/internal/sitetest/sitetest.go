@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ type Federation struct {
 	sites []*Site
 }
 
-// Site is one cluster of a Federation.
+// Site is one cluster of a Federation. As in the cluster, several goroutines may restart different nodes.
 type Site struct {
 	*nodetest.Cluster
 	Name string
@@ -34,8 +35,10 @@ type Site struct {
 	f        *Federation
 	export   site.Export
 	gateways int
-	stops    map[int]func()
-	opened   map[int]*site.Sites
+
+	mu     sync.Mutex // guards stops and opened
+	stops  map[int]func()
+	opened map[int]*site.Sites
 }
 
 // New returns a federation without sites. Everything in it stops when the test ends.
@@ -72,6 +75,8 @@ func (s *Site) Config(i int) site.Config {
 func (s *Site) StartGateway(i int) {
 	n, cfg, done := s.Node(i), s.Config(i), make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.stops[i] = func() { cancel(); <-done }
 	go func() {
 		defer close(done)
@@ -82,14 +87,22 @@ func (s *Site) StartGateway(i int) {
 }
 
 // StopGateway ends the gateway on node i in order. The node keeps running.
-func (s *Site) StopGateway(i int) { s.stops[i]() }
+func (s *Site) StopGateway(i int) {
+	s.mu.Lock()
+	stop := s.stops[i]
+	s.mu.Unlock()
+	stop()
+}
 
 // Restart is that of the cluster, and starts the nodes' gateways again.
 func (s *Site) Restart(which ...int) {
 	s.f.t.Helper()
 	s.Cluster.Restart(which...)
 	for _, i := range which {
-		if delete(s.opened, i); i < s.gateways {
+		s.mu.Lock()
+		delete(s.opened, i)
+		s.mu.Unlock()
+		if i < s.gateways {
 			s.StartGateway(i)
 		}
 	}
@@ -97,6 +110,8 @@ func (s *Site) Restart(which ...int) {
 
 // Sites returns the site.Sites of node i, which is the same until the node is restarted.
 func (s *Site) Sites(i int) *site.Sites {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.opened[i] == nil {
 		s.opened[i] = site.Open(s.Node(i))
 	}
