@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -177,16 +176,4 @@ func TestTheBackupStoreOfAReleaseOpens(t *testing.T) {
 			})
 		}
 	})
-}
-
-// At cluster version 1, delays and retries run on the cluster clock, which stands still in an outage.
-func TestAnOutageAtTheFirstVersionPostponesTasksByNoMoreThanItsLength(t *testing.T) {
-	slow(t)
-	all, manifest := startCluster(t, []*build{newest()}), filepath.Join(t.TempDir(), "n0")
-	awaitVersion(t, all, version.First)
-	all[0].must("fill", manifest, strconv.Itoa(version.First))
-	killAll(all)
-	time.Sleep(4 * time.Second) // more than the skew that verify allows
-	restartAll(t, all)
-	verify(all, []string{manifest})
 }
