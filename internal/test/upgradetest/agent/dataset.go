@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -153,8 +154,8 @@ func (d *dataset) clockLag() (lag time.Duration) {
 	return lag
 }
 
-// expectSuperset compares two JSON values. The later one may have more fields, and its times may be
-// postponed by the given duration.
+// expectSuperset compares two JSON values. The later one may have more fields, and the end of a
+// task's delay or backoff may be postponed by the given duration.
 func expectSuperset(what string, was, now any, postponed time.Duration) {
 	switch was := was.(type) {
 	case map[string]any:
@@ -171,6 +172,9 @@ func expectSuperset(what string, was, now any, postponed time.Duration) {
 	default:
 		if what == "stats.Settings.DeadRetention" && was == any(json.Number("3600000000000")) {
 			return // the default of cluster version 1, which finalization raises
+		}
+		if !strings.HasSuffix(what, ".NextAttempt") && !strings.HasSuffix(what, ".Waiting.Until") {
+			postponed = 0
 		}
 		expect(reflect.DeepEqual(was, now) || sameTime(was, now, postponed), "%s: got %.80v, was %.80v", what, now, was)
 	}

@@ -216,8 +216,8 @@ func (l *load) audit(ctx context.Context, restored bool) {
 			}
 		}
 	}
-	// A slow host runs the load for longer and also answers later. Concurrent reads share their round
-	// trips, so that the audit does not take the product of the two.
+	// On a slow host there are more tasks and each read takes longer. Reading them one at a time
+	// would exceed the audit's deadline.
 	for tasks := range slices.Chunk(slices.Sorted(maps.Keys(payloads)), 128) {
 		concurrently(tasks, func(task wq.TaskID) { check(awaitEcho(ctx, l.durable, task, payloads[task])) })
 	}
