@@ -75,6 +75,21 @@ func TestOldNewsOfAWishDoNotHideALaterOne(t *testing.T) {
 	require.Zero(t, h.hunger)
 }
 
+// The answer to a read of the claims can be overtaken by an assignment that uses up the node's request.
+// A node that believed the answer would never ask again, and its workers would stay idle.
+func TestAnOutdatedReadOfTheClaimsDoesNotStopTheRequestsForTasks(t *testing.T) {
+	e := testEngine(t)
+	d := &Queue{Executor: executor.New(e.Env, "jobs", executor.Options{}), engine: e}
+	defer hire(d.Executor, 1, func(*executor.Job) {})()
+	h := newHand(d, quietSession{ctx: t.Context()}, 1)
+	h.hunger, h.wish, h.asking = 1, 1, true
+	h.assigned(command.Assignment{Want: 0, Total: 4})
+	h.compare(command.Assignment{Want: 1, Total: 3}, nil)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	require.True(t, h.differs(), "the idle worker needs a new request")
+}
+
 // testEngine is a node without peers or a cluster.
 func testEngine(t *testing.T) *Engine {
 	e := executor.NewEnv("n0", "", nil, nil, slog.New(slog.DiscardHandler))
