@@ -136,14 +136,34 @@ func (l *load) reserve(ctx context.Context, id string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	task, err := q.Reserve(ctx, patience)
+	task, err := reserveTask(ctx, q)
 	if err != nil {
-		return "", err
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		stats, statsErr := q.Stats(ctx)
+		return "", fmt.Errorf("task %s, in a queue with %+v: %w", submitted, stats, errors.Join(err, statsErr))
 	}
 	if task.ID != submitted {
 		return "", fmt.Errorf("submitted task %s but reserved %s", submitted, task.ID)
 	}
 	return "", task.Ack(ctx)
+}
+
+// reserveTask waits for a task. Builds below level 4 can stop asking for tasks after an outdated read
+// of their claims, until their workers change. They therefore start a new Reserve after 10 s.
+func reserveTask(ctx context.Context, q *wq.Queue[string]) (*wq.Reservation[string], error) {
+	if newestVersion >= 4 {
+		return q.Reserve(ctx, patience)
+	}
+	for {
+		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+		task, err := q.Reserve(limited, patience)
+		cancel()
+		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return task, err
+		}
+		time.Sleep(time.Second) // the node withdraws its request while it has no worker
+	}
 }
 
 // submitVolatile submits more tasks than the node's one worker runs at once, and waits for them.
