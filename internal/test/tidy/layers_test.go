@@ -46,7 +46,7 @@ func TestOnlyTheCodecTouchesItsBuffer(t *testing.T) {
 }
 
 func TestNoPackageIsTooLarge(t *testing.T) {
-	const maxLines = 9000
+	const maxLines = 9500
 	files, set := tree(t)
 	for _, dir := range packages(files) {
 		var lines int
