@@ -32,6 +32,8 @@ type loop struct {
 	handover int
 	sealed   bool // see Voter.Seal
 
+	warnedOfDisk time.Time
+
 	ticked time.Time // up to here time was given to the replica
 	rest   int       // ticks that may be given together: so many were planned, see restful
 	silent int       // ticks since the last word of the leader

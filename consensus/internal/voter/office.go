@@ -50,13 +50,13 @@ func (v *Voter) pass(now time.Time) {
 
 // tick gives the replica so many ticks of time, and watches the disk.
 //
-// With asynchronous storage a leader whose disk hangs goes on with its heartbeats and
-// is never replaced. So a write that takes too long costs it the leadership (protocol
-// 8), with the figures of LAN on an idle host. A busy one adds an allowance for its scheduling delay.
+// With asynchronous storage, a leader whose disk hangs would keep sending heartbeats and never be
+// replaced (protocol 8). These figures are for LAN pace. A busy host adds an allowance for its scheduling delay.
 //
 //	  0 ms  a write begins
-//	500 ms  DiskStall: the leadership is offered to the follower that lacks least
-//	820 ms  an election timeout later, if nobody took it: silence, until the disk answers
+//	500 ms  DiskStall: if a quorum of others has written it promptly, the leader starts a transfer
+//	820 ms  if that transfer has failed, the leader is silent until the disk answers
+//	   3 s  any other leader takes the same two steps, and a follower goes silent
 //
 // Silence is no tick and no message in or out, because every read round would reset the
 // election timers of the others.
@@ -65,7 +65,7 @@ func (v *Voter) tick(n int) {
 	l.ticks += uint64(n)
 	l.silent += n
 	l.busy = false
-	stuck := v.stall.age() > v.pace.DiskStall+v.diskAllowance() || v.poisoned()
+	stuck := l.rep.WatchDisk(uint64(v.stall.age()), uint64(v.pace.DiskStall+v.diskAllowance())) || v.poisoned()
 	switch {
 	case l.sealed:
 	case !stuck:
@@ -87,6 +87,7 @@ func (v *Voter) tick(n int) {
 			l.rep.Tick()
 		}
 	}
+	v.warnOfSlowDisk()
 	v.publish()
 }
 
@@ -162,7 +163,7 @@ func (v *Voter) followers(view *view) {
 		heard := live && at > l.since[id]+uint64(v.pace.Election)
 		pulse, answered := l.pulse[id]
 		prompt := answered && !p.IsLearner && l.ticks-pulse <= uint64(v.pace.Election/2)
-		view.group[id] = standing{match: p.Match, active: live, heard: heard, prompt: prompt, delay: delay, reportsDelay: reported}
+		view.group[id] = standing{match: p.Match, active: live, heard: heard, prompt: prompt, delay: delay, reportsDelay: reported, fasterDisk: l.rep.FasterDisk(id)}
 		if live && id != v.id && !p.IsLearner {
 			view.peerDelay = max(view.peerDelay, delay)
 			// It may have synced more than we have, because all disks write at the same time.

@@ -116,13 +116,14 @@ func (v *Voter) poison(err error) {
 	v.host.Fail(err)
 }
 
-// stall knows since when the disk has answered nothing.
+// stall tracks how long the disk has owed an answer, and how long its latest syncs took.
 type stall struct {
 	mu      sync.Mutex // guards what follows
 	pending int        // writes that the loop has handed out and the disk has not ended
 	// since is when the first of them was handed out, or the last answer if that came
 	// later: a queue is no stall.
 	since time.Time
+	syncs syncTimes
 }
 
 func (s *stall) begin(n int) {
@@ -141,12 +142,23 @@ func (s *stall) end(n int) {
 	s.since = time.Now()
 }
 
-// progress notes that the disk has answered a part of a write: a new segment is three
-// syncs, and a disk that takes long for each of them does not hang.
+// progress notes the end of a sync. A write that begins a new segment has several, and a disk that
+// is slow at each of them does not hang.
 func (s *stall) progress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.since = time.Now()
+	now := time.Now()
+	if s.pending > 0 {
+		s.syncs.add(now.Sub(s.since), now)
+	}
+	s.since = now
+}
+
+// typical returns the typical time of a sync.
+func (s *stall) typical() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.syncs.typical()
 }
 
 // excuse leaves out a time in which the loop did not run although it was to: the whole process

@@ -86,14 +86,14 @@ func TestAReportedDelayDoesNotPostponeTheElectionOfOthers(t *testing.T) {
 func TestACandidateWaitsForTheVoteOfALateVoter(t *testing.T) {
 	c := newCluster(t, 3)
 	c.cut[1] = true
-	c.nodes[3].Late(someDelay, 0)
+	c.nodes[3].Late(MaxDelay, 0) // which explains more than a slow disk does
 	c.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgVote }
 	candidate := c.nodes[2]
 	candidate.Campaign()
 	c.settle()
 	require.Equal(t, raft.StateCandidate, candidate.Status().RaftState)
 	c.cut[3] = true
-	requireAbout(t, 4*someDelay, candidate.until(20*second))
+	requireAbout(t, 4*MaxDelay, candidate.until(20*second))
 }
 
 func TestOnlyARecentAnswerOfANewBuildReportsADelay(t *testing.T) {

@@ -43,22 +43,27 @@ func (o *office) stamped(clock uint64, expires bool) {
 	}
 }
 
-// pass notes a reading of the monotonic clock. If the loop stood still for longer
-// than an election takes, another may have led meanwhile, and owners could not
-// renew: the clock goes on from the last stamp as it would after an election. An idle
-// leader writes no stamps, so its clock goes on from the previous reading; otherwise all the
-// idle time would be lost, and look like a jump of the wall clock.
+// pass notes a reading of the monotonic clock. If the process was paused for longer than an election
+// takes, owners could not renew, so the cluster clock continues from the last stamp, as it does after an
+// election. An idle leader writes no stamps, so its clock continues from the previous reading. Otherwise
+// all the idle time would be lost, and look like a jump of the wall clock.
+//
+// A busy leader has such gaps all the time and still renews leases, so its gaps count. Only the
+// scheduling delay from before a gap can explain it, because a pause is itself measured as a delay.
 func (r *Replica) pass(mono uint64) {
 	o := &r.office
-	if o.based && (mono < r.mono || mono-r.mono > r.election) {
+	exceeds := func(limit uint64) bool { return o.based && (mono < r.mono || mono-r.mono > limit) }
+	if exceeds(r.election) {
+		r.blind = mono + 3*r.election // see Change
+	}
+	if exceeds(r.election + r.excuse) {
 		from := o.last
 		if !r.armed() {
 			from = o.clock(r.mono)
 		}
 		o.clock0, o.mono0 = from, mono
-		r.blind = mono + 3*r.election // see Change
 	}
-	r.mono = mono
+	r.mono, r.excuse = mono, r.late.allowance(0)
 }
 
 // prepare encodes the commands of the leader itself.

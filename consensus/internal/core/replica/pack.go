@@ -14,6 +14,10 @@ const (
 	maxWriteBytes  = 80 << 20
 	maxPacked      = 512 // commands of one entry
 	maxPackedBytes = 256 << 10
+
+	// maxBatchWait limits how long commands wait for earlier appends. On a slow disk they would
+	// otherwise miss the next sync, and take three syncs instead of two.
+	maxBatchWait = 50 * msec
 )
 
 // queue holds encoded commands until they are packed.
@@ -56,9 +60,10 @@ func (r *Replica) queued() (n int) {
 }
 
 // pack proposes all prompt commands, and as many others as the backlog and the load allow.
-// There is no timer: what queues up while Depth appends are under way is the next batch.
+// What queues up while Depth appends are under way is the next batch.
 func (r *Replica) pack(now Now) []Packed {
-	if !r.office.serving || r.flight.entries >= r.depth || r.held {
+	batching := r.flight.entries >= r.depth && now.Mono-r.latencies.newest.began < maxBatchWait+r.late.allowance(0)
+	if !r.office.serving || batching || r.held {
 		return nil
 	}
 	clock := r.office.clock(now.Mono)

@@ -54,9 +54,8 @@ type Packed struct {
 }
 
 // Ready packs queued commands if that is due, and returns what is to be done. It
-// reports false if there is nothing; the shell calls it until then. A gap between
-// two calls of more than an election timeout counts as a change of leader for the
-// cluster clock: it stood still meanwhile (protocol 20).
+// reports false if there is nothing; the shell calls it until then. The cluster clock leaves out
+// a long gap between two calls, unless the scheduling delay explains it (protocol 18).
 func (r *Replica) Ready(now Now) (w Work, ok bool) {
 	if r.err != nil {
 		return Work{}, false
@@ -68,6 +67,7 @@ func (r *Replica) Ready(now Now) (w Work, ok bool) {
 	}()
 	defer r.contain("get ready")
 	r.pass(now.Mono)
+	r.timeAppends()
 	w.Packed = r.pack(now)
 	if w.Conf, r.conf = r.conf, nil; w.Conf != nil {
 		r.unanswered.keepMembers(w.Conf)
@@ -94,8 +94,13 @@ func (r *Replica) observe(rd *raft.Ready) (lost bool) {
 	if rd.HardState != nil {
 		r.term = rd.HardState.GetTerm()
 	}
+	if r.state != raft.StateCandidate {
+		r.candidacy = candidacy{}
+	} else if r.term != term {
+		r.candidacy = candidacy{ticks: int(maxLatency / r.late.tick)}
+	}
 	if lost = led && (r.state != raft.StateLeader || r.term != term); lost {
-		r.office = office{}
+		r.office, r.latencies, r.transfer = office{}, latencies{}, transfer{}
 		// What is queued has not happened, and its callers hear so: see Work.Lost.
 		r.queues, r.load = [Lines]queue{}, load{}
 		r.held, r.early, r.changing = false, nil, false
@@ -110,6 +115,9 @@ func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 	case m.GetTo() == raft.LocalAppendThread:
 		m.Responses = slices.DeleteFunc(m.Responses, forNobody)
 		r.flight.launch(m)
+		if entries := m.GetEntries(); len(entries) > 0 && r.state == raft.StateLeader {
+			r.latencies.begin(timedAppend{entries[len(entries)-1].GetIndex(), r.mono}, r.voters)
+		}
 		r.explain(m.GetResponses())
 		for _, response := range m.GetResponses() {
 			r.late.sent(response)

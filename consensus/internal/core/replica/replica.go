@@ -39,8 +39,8 @@ type Config struct {
 	// [Replica.Ready].
 	Tick uint64
 
-	// Depth is the number of appends in flight from which on the leader packs no more. Default 2:
-	// one is written while the next one fills.
+	// Depth is the number of appends in flight at which the leader pauses packing, for at most
+	// maxBatchWait. The default is 2: one is written while the next one fills.
 	Depth int
 
 	// Logger is required. Its Panic must not return: see [NewLogger].
@@ -87,10 +87,15 @@ type Replica struct {
 	answers  []*raftpb.Message // to read rounds that raft was not asked for; they go with the next Ready
 
 	unanswered unanswered
+	watchdog   watchdog
+	latencies  latencies
+	candidacy  candidacy
+	transfer   transfer
 
 	office office
 	timers timers // of the machine, as of the last response of ApplyEntries
 	mono   uint64 // of the last turn
+	excuse uint64 // how much of a gap after that turn the scheduling delay explains
 	blind  uint64 // until then raft may take who is gone for live: the loop stood still
 	expire []byte // the commands of the leader itself
 	tick   []byte
@@ -186,7 +191,7 @@ func (r *Replica) Changing() bool { return r.changing }
 // Tick lets Config.Tick of time pass. After a stall the shell ticks no more often than it had
 // planned before, whatever was missed: a burst would make the election timer run faster than
 // time does, and call a leader lost whose messages wait to be taken. An election timeout also
-// waits for the scheduling delay: see [Replica.Late].
+// waits for the scheduling delay and for slow disks: see [Replica.Late] and [Replica.WatchDisk].
 func (r *Replica) Tick() {
 	defer r.contain("tick")
 	if r.err != nil {
@@ -194,9 +199,13 @@ func (r *Replica) Tick() {
 	}
 	r.held = false
 	r.tie.tick()
-	if r.late.takesTick(r.id, r.state, r.voters) {
+	r.candidacy.ticks = max(0, r.candidacy.ticks-1)
+	if r.awaitsSync() {
+		r.late.count(0, 1)
+	} else if r.late.takesTick(r.id, r.state, r.voters) {
 		r.adopt()
 		r.raw.Tick()
+		r.continueTransfer()
 	}
 }
 
@@ -208,14 +217,18 @@ func (r *Replica) Campaign() {
 	}
 }
 
-// Transfer makes the leader hand its office to a voter that is up to date as soon as
-// it is. Commands stay queued meanwhile; after an election timeout without success
-// the office goes on. Elsewhere than at the leader it does nothing.
+// Transfer hands the leadership to a voter as soon as that voter has the whole log. Commands stay queued
+// meanwhile. The leader gives up after an election timeout, or after twice the time that the voter
+// takes for an append if that is longer. On other replicas it does nothing.
 func (r *Replica) Transfer(to uint64) {
 	defer r.contain("transfer the leadership")
 	// Or raft would pass the wish of a follower on to the leader.
 	if r.err == nil && r.raw.BasicStatus().RaftState == raft.StateLeader {
 		r.raw.TransferLeader(to)
+		r.transfer = transfer{}
+		if v := r.latencies.of(to); v != nil && v.known {
+			r.transfer = transfer{to, r.mono + min(2*max(v.mean, v.last), maxLatency)}
+		}
 	}
 }
 
@@ -252,6 +265,7 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 		return err
 	}
 	r.late.received(m, r.term)
+	r.candidacy.received(m, r.term)
 	switch m.GetType() {
 	case raftpb.MsgStorageAppendResp:
 		return r.stepWritten(m)
@@ -262,10 +276,11 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 			return nil
 		}
 		r.unanswered.settle(m)
+		r.latencies.received(m, r.term)
 	case raftpb.MsgSnap:
 		m = r.readdress(m)
 	case raftpb.MsgPreVote:
-		if r.tie.drops(m) {
+		if r.tie.drops(m) || r.ignoresPreVotes(m.GetTerm()) {
 			return nil
 		}
 	case raftpb.MsgReadIndex:

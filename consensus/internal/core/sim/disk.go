@@ -225,7 +225,7 @@ func (s *stall) age(now uint64) uint64 {
 // does (protocol 8): a write that takes too long first costs a leader its office,
 // and if nobody takes that within an election timeout, the replica falls silent.
 func (n *node) tick() {
-	stuck := n.stall.age(n.w.now) > n.w.stalled()+diskWaits*min(n.host.measured, replica.MaxDelay) || n.poisoned
+	stuck := n.rep.WatchDisk(n.stall.age(n.w.now), n.w.stalled()+diskWaits*min(n.host.measured, replica.MaxDelay)) || n.poisoned
 	if n.w.cfg.mutant.is(noWatchdog) {
 		stuck = false
 	}
@@ -255,7 +255,7 @@ func (n *node) tick() {
 	n.survey()
 }
 
-// stalled is how long a write may take at most.
+// stalled is the stall limit: see [replica.Replica.WatchDisk].
 func (w *world) stalled() uint64 { return 25 * w.tick }
 
 // handOver gives the leadership to the follower that lacks least.

@@ -34,18 +34,33 @@ func doubled(pause time.Duration, times int) time.Duration {
 // processor. The leader's typical delay is compared with the others' current one, which is no
 // shorter, so equal loads move nothing.
 func (p *Pilot) handOverIfLate(v *View) Step {
-	r := p.set.Restraint
 	prompt := slices.DeleteFunc(v.voters(), func(s Seat) bool {
 		return s.ID == v.Self || !s.Active || !s.ReportsDelay || s.Delay > v.Delay/2 || !v.staying(s)
 	})
 	since(&p.late, v.Delay >= lateLeader && len(prompt) > 0, v.Now)
-	if r == nil || p.late < 0 || v.Now-p.late < lateFor || v.Now < r.next {
+	if p.late < 0 || v.Now-p.late < lateFor {
+		return Step{}
+	}
+	return p.handOver(v, prompt, "this process is short of CPU, which slows every node's writes")
+}
+
+// handOverIfSlow hands the leadership to a voter with a clearly faster disk, because every write waits
+// for the disk of the leader.
+func (p *Pilot) handOverIfSlow(v *View) Step {
+	faster := slices.DeleteFunc(v.voters(), func(s Seat) bool { return !s.FasterDisk || !s.Active || !v.staying(s) })
+	return p.handOver(v, faster, "the disk of this node is slower than another voter's, which slows every node's writes")
+}
+
+// handOver transfers the leadership to one of the better voters, if the Restraint allows it.
+func (p *Pilot) handOver(v *View, better []Seat, why string) Step {
+	r := p.set.Restraint
+	if r == nil || len(better) == 0 || v.Now < r.next {
 		return Step{}
 	}
 	if p.attempts == 0 && r.handovers > 0 && v.Now-r.last < doubled(handoverPause, r.handovers-1) {
 		return Step{}
 	}
-	step := p.transfer(v, prompt, "this process is short of CPU, which slows every node's writes")
+	step := p.transfer(v, better, why)
 	if step.Kind != Transfer {
 		return Step{}
 	}
