@@ -129,12 +129,7 @@ func (c *batchCall[T]) giveUp(running context.Context, b *executor.Batch) {
 		}
 		return
 	}
-	c.settle(func(m *member[T]) error {
-		if errors.Is(cause, ErrTimeout) {
-			return c.executor.TimedOut(m.job)
-		}
-		return cause
-	})
+	c.settle(func(*member[T]) error { return cause })
 }
 
 // settleDecided ends the attempts for which the handler has set an outcome.

@@ -42,11 +42,11 @@ func TestAHungHandlerIsReplacedUntilItReturns(t *testing.T) {
 		defer stop()
 		defer release()
 		q := qs[0]
-		timed := submitLoad(t, q, 1, Timeout(time.Second))
+		timed := submitLoad(t, q, 1, Timeout(time.Second), MaxAttempts(5))
 		pass(time.Minute)
 		requireEnd(t, q, submitLoad(t, q, 0), "done", 1)
 		if mode == Durable {
-			require.Contains(t, requireEnd(t, q, timed, "dead", 3).Err, "ignored their context")
+			require.Contains(t, requireEnd(t, q, timed, "dead", 5).Err, ErrTimeout.Error(), "hanging costs only attempts")
 		}
 
 		cancelled := submitLoad(t, q, 1)

@@ -2,7 +2,6 @@ package executor
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,13 +12,10 @@ import (
 // A handler is hung if it has not returned one Lease after its context ended. A goroutine cannot be
 // stopped, so its pool gets an extra worker until the handler returns. blocking.go has the exceptions.
 
+// A pool gets up to maxExtraWorkers extra workers, or extraPerWorker for each of its own if that is more.
 const (
-	// maxHungPerTask is the number of hung handlers on one node at which their task is dead.
-	maxHungPerTask = 3
-
-	// maxExtraWorkers limits the extra workers of a pool, unless the pool is so large that it needs
-	// more to hang maxHungPerTask times over.
 	maxExtraWorkers = 1024
+	extraPerWorker  = 3
 )
 
 // hang is the state of a hung handler. Executor.mu guards it.
@@ -67,18 +63,9 @@ func (x *Executor) watchOverdue(ctx context.Context, j *Job, returned <-chan str
 
 // giveUp fails the attempt of a hung handler. What the handler returns later changes nothing.
 func (x *Executor) giveUp(ctx context.Context, j *Job) {
-	v := Classify(ctx, x.Options, j, x.TimedOut(j))
+	v := Classify(ctx, x.Options, j, queuetype.ErrTimeout)
 	x.record(ctx, j, &v)
 	x.Source.End(j, v)
-}
-
-// TimedOut returns the error of an attempt that is given up after its timeout.
-func (x *Executor) TimedOut(j *Job) error {
-	n := x.HungHandlers(j.ID)
-	if n < maxHungPerTask {
-		return queuetype.ErrTimeout
-	}
-	return &OutcomeError{End: Dead, Err: fmt.Errorf("%w: %d attempts on node %s ignored their context and still run", queuetype.ErrTimeout, n, x.env.Self)}
 }
 
 // WatchCancelled watches the handler of a job whose context has just ended while the node keeps the
@@ -165,7 +152,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 
 // addExtra starts one more worker, unless the pool has stopped or is at its limit. Executor.mu is held.
 func (p *pool) addExtra() bool {
-	if p.stopped() || p.extra >= max(maxExtraWorkers, maxHungPerTask*p.size) {
+	if p.stopped() || p.extra >= max(maxExtraWorkers, extraPerWorker*p.size) {
 		return false
 	}
 	x, w := p.executor, newWorker(p)
