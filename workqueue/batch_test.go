@@ -106,7 +106,7 @@ func TestOnlyTheTaskThatHangsABatchDies(t *testing.T) {
 	t.Parallel()
 	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
 		release := make(chan struct{})
-		q, stop := serveBatches(t, nodes[0], Config{Timeout: time.Second, Backoff: retryAtOnce}, Batch{Size: 3}, Workers{}, func(_ context.Context, tasks []*BatchTask[load]) error {
+		q, stop := serveBatches(t, nodes[0], Config{MaxAttempts: 3, Timeout: time.Second, Backoff: retryAtOnce}, Batch{Size: 3}, Workers{}, func(_ context.Context, tasks []*BatchTask[load]) error {
 			if slices.ContainsFunc(tasks, func(task *BatchTask[load]) bool { return task.Payload.N == 0 }) {
 				<-release
 			}

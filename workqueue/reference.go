@@ -8,14 +8,14 @@
 // task is retried within 1 to 30 s, depending on its age. That attempt counts only with AtMostOnce
 // or a MaxAttempts of 1.
 //
-// A new checkpoint resets a task's count of lost workers, and an outage of many nodes counts once.
-// Right after an outage, a task may be assigned to a worker that died in it, and then starts with
+// A new checkpoint resets a task's count of lost workers, and a crash of many nodes counts once.
+// Right after such a crash, a task may be assigned to a worker that died in it, and then starts with
 // Attempt 2.
 //
 // A handler is hung if it has not returned one Lease after a timeout, a cancellation or a lost claim
 // ended its context. An extra worker takes its place until it returns. A Handle call gets up to 1,024
-// of them, or three times its workers if that is more. After a timeout, a durable attempt fails, and a
-// task with three hung handlers on one node is dead. A volatile task stays with its handler. The tasks
+// of them, or three times its workers if that is more. After a timeout, a durable attempt fails, and counts
+// towards MaxAttempts like any other. A volatile task stays with its handler. The tasks
 // of a hung batch are retried one by one on that node.
 //
 // A limit of 1 also holds for a hung handler. With a Workers.N of 1 it gets no extra worker, and under

@@ -191,10 +191,9 @@ func TestCancelledTasksHideNoneBehindThem(t *testing.T) {
 	})
 }
 
-// A node dies with many tasks, as machines do: another one runs all of them. When that dies, too, each
-// of them may have killed it, and they are given out one by one.
+// Three workers die with the same tasks. Each task may have caused that, so they start one at a time.
 func TestSuspectsHideNoOtherTaskBehindThem(t *testing.T) {
-	bubble(t, 4, func(t *testing.T, w *world, nodes []*node) {
+	bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
 		require.NoError(t, err)
 		runs := newRuns()
@@ -219,10 +218,16 @@ func TestSuspectsHideNoOtherTaskBehindThem(t *testing.T) {
 		require.Equal(t, 200, runs.runningOn("n2"))
 		nodes[2].kill()
 		w.bury(nodes[2])
-		_, stop = serve(t, nodes[3:], Config{Mode: Volatile}, 2, long)
+		_, stop = serve(t, nodes[3:4], Config{Mode: Volatile}, 200, long)
 		defer stop()
 		pass(10 * time.Second)
-		require.Equal(t, 1, runs.runningOn("n3"))
+		require.Equal(t, 200, runs.runningOn("n3"))
+		nodes[3].kill()
+		w.bury(nodes[3])
+		_, stop = serve(t, nodes[4:], Config{Mode: Volatile}, 200, long)
+		defer stop()
+		pass(10 * time.Second)
+		require.InDelta(t, 6, runs.runningOn("n4"), 5, "at most one a second")
 		began := time.Now()
 		id, err := q.Submit(t.Context(), load{0})
 		require.NoError(t, err)

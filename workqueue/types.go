@@ -73,6 +73,7 @@ const (
 	WaitConcurrency    = queuetype.WaitConcurrency
 	WaitRestore        = queuetype.WaitRestore
 	WaitRate           = queuetype.WaitRate
+	WaitSuspect        = queuetype.WaitSuspect
 	WaitBusy           = queuetype.WaitBusy
 )
 

@@ -196,7 +196,7 @@ func TestAPoisonedTaskDiesAloneAndTheInnocentLive(t *testing.T) {
 			if id == poison {
 				require.Equal(t, "dead", r.State)
 				require.Equal(t, "its worker was lost", r.Err)
-				require.Equal(t, 4, r.Attempts, "the first loss was charged to nobody")
+				require.Contains(t, []int{4, 5}, r.Attempts, "five if its first probation began beside another lost task")
 				continue
 			}
 			require.Equal(t, "done", r.State, "%+v", r)

@@ -13,7 +13,7 @@ var waitReasons = map[command.WaitReason]WaitReason{
 	command.WaitRetry: WaitRetry, command.WaitPaused: WaitPaused, command.WaitAffinity: WaitAffinity,
 	command.WaitUndecodable: WaitUndecodable, command.WaitNoWorker: WaitNoWorker, command.WaitKeyCap: WaitKeyConcurrency,
 	command.WaitCap: WaitConcurrency, command.WaitRestore: WaitRestore, command.WaitRate: WaitRate, command.WaitBusy: WaitBusy,
-	command.WaitGroup: WaitGroup, command.WaitCommit: WaitCommit,
+	command.WaitGroup: WaitGroup, command.WaitCommit: WaitCommit, command.WaitSuspect: WaitSuspect,
 }
 
 func waitingOf(t *command.TaskInfo) Waiting {

@@ -18,9 +18,8 @@ type QueueSettings struct {
 	// MaxRunning is how many tasks run at a time, cluster-wide; 0 is no cap.
 	MaxRunning uint64
 
-	// MaxCrashes is after how many losses that followed another one a task is dead; 0 is 3, 255
-	// the most. With the second in a row it is a suspect, as all that were lost with it are: the one
-	// that kills its workers takes the others along. Suspects are tried again one at a time.
+	// MaxCrashes is the number of charged losses of workers from which on a task can be dead (protocol 26).
+	// 0 is 3, and the maximum is 255.
 	MaxCrashes uint64
 
 	Every uint64 // ns of cluster time between two starts, on average and cluster-wide; 0 is no bound

@@ -310,6 +310,7 @@ type Assigned struct {
 	Confirm    bool   // the worker must not start it before its EndReceived is answered
 	Carry      string // see TaskSpec
 	Left       uint64 // ns from the assignment until the deadline; 0 if none applies. From version 4 on
+	Cleared    bool   // Lost is 2 or more, but at most one loss still counts against it. From version 5 on
 }
 
 func (m *Assigned) Fields(k *codec.Coder) {
@@ -332,6 +333,9 @@ func (m *Assigned) Fields(k *codec.Coder) {
 	}
 	if k.Has(version.Fourth) {
 		k.Uint64(&m.Left)
+	}
+	if k.Has(version.Fifth) {
+		k.Bool(&m.Cleared)
 	}
 }
 

@@ -90,7 +90,8 @@ const (
 	WaitRate     // Until
 	WaitBusy
 	WaitGroup
-	WaitCommit // see TaskSpec.Gated
+	WaitCommit  // see TaskSpec.Gated
+	WaitSuspect // Until, if it is dead then; from version 5 on
 )
 
 // TaskWait is why a task is not running; zero if it runs or is finished.

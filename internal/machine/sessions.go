@@ -129,6 +129,7 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 	s.begins(a)
 	t.insert(s)
 	a.m.tasks.SessionOpened(c.Node, c.Boot)
+	a.m.tasks.SessionHeard(&a.Step, &s.Session)
 	return command.Result{N: uint64(s.ID)}
 }
 
@@ -222,6 +223,7 @@ func (t *sessions) extend(a *apply, s *session) {
 	if late {
 		a.m.tasks.SessionRenewed(s.ID)
 	}
+	a.m.tasks.SessionHeard(&a.Step, &s.Session)
 }
 
 // state is what the owner of a session learns with each renewal.

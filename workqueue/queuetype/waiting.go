@@ -28,6 +28,7 @@ const (
 	WaitConcurrency    WaitReason = "concurrency"     // Limit: Concurrency
 	WaitRestore        WaitReason = "restore"         // Until: the leases from before a restore have ended
 	WaitRate           WaitReason = "rate"            // Until: the queue may start its next task
+	WaitSuspect        WaitReason = "suspect"         // it may have crashed its workers; if Until is set, it is dead then unless one returns
 	WaitBusy           WaitReason = "busy"            // the workers that could run it are busy
 )
 

@@ -93,6 +93,8 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 	case q.Oldest <= longWait, reason == workqueue.WaitUndecodable:
 	case reason == workqueue.WaitRestore:
 		e.reportOn(q.Name, Note, "queue_restored", "Wait. The queue continues by itself.", "Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
+	case reason == workqueue.WaitSuspect:
+		e.reportOn(q.Name, Warning, "queue_backlog", "The tasks start by themselves, one after another. Find out why the workers crashed, and make the program call Leave before it exits.", "%s %s", waits, first.Why)
 	case reason == workqueue.WaitAffinity:
 		e.reportOn(q.Name, Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:

@@ -49,6 +49,11 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 		return workqueue.WaitRestore, fmt.Sprintf("A backup was restored, and no task starts until the earlier leases end at %s.", until)
 	case command.WaitRate:
 		return workqueue.WaitRate, fmt.Sprintf("The queue's rate limit allows the next start at %s.", until)
+	case command.WaitSuspect:
+		if w.Until != 0 {
+			return workqueue.WaitSuspect, fmt.Sprintf("It may have crashed its workers. It runs again if one of those processes returns by %s, and is dead otherwise.", until)
+		}
+		return workqueue.WaitSuspect, "It has lost a worker, and each free node is first trying another task that may have caused a crash."
 	case command.WaitBusy:
 		return workqueue.WaitBusy, "All workers that could run it are busy."
 	}

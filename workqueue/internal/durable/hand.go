@@ -71,6 +71,7 @@ type claim struct {
 	progress *command.TaskProgress   // the last report of its handler
 	stage    stage
 	lendable bool
+	cleared  bool // see command.Assigned
 	stopping bool // its handler here is told that its task was cancelled
 	revoked  bool // the thief is told that its task was cancelled
 	settled  bool // the ledger has the end that the thief has reported
@@ -111,6 +112,14 @@ func (h *hand) borrowed() bool { return h.session == 0 }
 
 func (h *hand) Local() bool  { return false }
 func (h *hand) Stolen() bool { return h.borrowed() }
+
+// Cleared reports whether the job's lost workers no longer count against it.
+func (h *hand) Cleared(j *executor.Job) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.current(j)
+	return c != nil && c.cleared
+}
 
 // handOf returns the claims that a job belongs to, or nil if its queue is volatile.
 func handOf(j *executor.Job) *hand {
@@ -209,7 +218,7 @@ func (h *hand) assigned(a command.Assignment) {
 		if old := h.claims[t.ID]; old != nil {
 			h.move(old, closed)
 		}
-		c := &claim{job: h.job(t), lendable: t.Lendable}
+		c := &claim{job: h.job(t), lendable: t.Lendable, cleared: t.Cleared}
 		h.move(c, queued)
 		h.claims[t.ID] = c
 		if t.Confirm { // acknowledged passes it on to the workers

@@ -73,5 +73,11 @@ func (w *worker) fill() []*Job {
 // point at it. That applies after two lost workers, while an earlier attempt hangs, and to the last retry.
 func (x *Executor) runsAlone(j *Job) bool {
 	lost, last := j.Attempt-1-j.Failed, j.Failed > 0 && int(j.Failed)+1 >= j.EffectiveLimits(&x.Options).Attempts
-	return lost >= 2 || last || x.HungHandlers(j.ID) > 0
+	return lost >= 2 && !cleared(j) || last || x.HungHandlers(j.ID) > 0
+}
+
+// cleared reports whether the job's owner knows that its lost workers no longer count, as after outages.
+func cleared(j *Job) bool {
+	o, ok := j.Owner.(interface{ Cleared(*Job) bool })
+	return ok && o.Cleared(j)
 }

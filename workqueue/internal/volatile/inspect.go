@@ -39,7 +39,7 @@ type Info struct {
 // Info describes a task that was submitted here.
 func (v *Queue) Info(id queuetype.TaskID) (Info, error) {
 	var i Info
-	err := v.withEntry(id, func(_ *shard, e *entry) error {
+	err := v.withEntry(id, func(sh *shard, e *entry) error {
 		if e.record == nil {
 			res := v.result(e)
 			i.State, i.Attempts, i.Node, i.Err = res.State, res.Attempts, res.Node, res.Err
@@ -55,12 +55,16 @@ func (v *Queue) Info(id queuetype.TaskID) (Info, error) {
 			i.State, i.Attempts, i.Node = "running", int(j.Attempt), r.lane.peer
 		case r.state == isScheduled:
 			i.State, i.Waiting.Reason = "scheduled", queuetype.WaitDelay
+		case r.withheld():
+			i.State, i.Waiting = executor.StateRetry, queuetype.Waiting{Reason: queuetype.WaitSuspect, Until: sh.losses[r].since.Add(absenceWait)}
 		case r.state == isRetrying:
 			i.State, i.Waiting.Reason = executor.StateRetry, queuetype.WaitRetry
 		case j.Declined != nil:
 			i.State, i.Waiting.Reason, i.Err = "ready", queuetype.WaitUndecodable, j.Declined.Err
 		case v.WorkerCount() == 0 && v.claimed.Load() == 0: // only a steal shows that another node works at the queue
 			i.State, i.Waiting.Reason = "ready", queuetype.WaitNoWorker
+		case r.suspect:
+			i.State, i.Waiting.Reason = "ready", queuetype.WaitSuspect
 		default:
 			i.State, i.Waiting.Reason = "ready", queuetype.WaitBusy
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
-	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
 // lane is what the origin of tasks knows of one thief. Tasks change hands in one act
@@ -35,6 +34,9 @@ type lane struct {
 	chunk  []*record  // the last chunk, while it is not acknowledged
 	out    map[uint64]*record
 	taken  int // tasks that it was ever given
+
+	suspect      *record // the task on probation, or nil
+	probationEnd time.Time
 
 	recalls   []uint64 // claims of cancelled tasks that it is to be told of
 	recalling bool     // sendRecalls runs
@@ -69,13 +71,13 @@ func (v *Queue) give(from string, boot uint64, m *peermsg.StealRequest) []byte {
 	}
 	// A new start of the thief has nothing of what the old one had.
 	if boot > l.boot {
-		v.lost(l, true)
+		v.lost(l, thiefRestarted)
 		l.boot, l.seen, l.gone, l.since = boot, false, false, time.Now()
 		l.begin(m)
 	}
 	// It took us for dead for so long that it has forgotten what it had of us.
 	if m.Epoch > l.era {
-		v.lost(l, false)
+		v.lost(l, thiefForgot)
 		l.begin(m)
 	}
 	// What a dead thief still had on its way must not get it a task, which would be taken for
@@ -96,6 +98,7 @@ func (v *Queue) give(from string, boot uint64, m *peermsg.StealRequest) []byte {
 	if m.Ack < l.seq {
 		v.takeBack(l)
 	}
+	v.reviewProbation(l)
 	clear(l.chunk)
 	l.ask, l.chunk = m.Seq, l.chunk[:0]
 	answer := peermsg.StealResponse{Instance: v.engine.Instance, Tasks: v.handOver(l, m.Want)}
@@ -188,19 +191,8 @@ func (v *Queue) putBack(jobs []*executor.Job) {
 	}
 }
 
-// suspects reports whether the thief has a suspect: one is enough, also one that was cancelled and may
-// still run. The lane is locked, without which nobody changes suspect of a task that is out.
-func (l *lane) suspects() bool {
-	for _, r := range l.out {
-		if r.suspect {
-			return true
-		}
-	}
-	return false
-}
-
-// assign makes one task the thief's, if it is still to be run. A suspect goes alone:
-// if its thief is lost as well, that points at one task.
+// assign hands one task to the thief, if it is still to be run. A suspect goes alone, and no task that has
+// lost a worker follows during its probation, so that a further loss points at one task.
 func (v *Queue) assign(l *lane, j *executor.Job, now time.Time, company bool) (p peermsg.Task, given, alone bool) {
 	sh := v.shard(j.Number)
 	sh.mu.Lock()
@@ -209,7 +201,7 @@ func (v *Queue) assign(l *lane, j *executor.Job, now time.Time, company bool) (p
 	if r.job != j || r.state != isReady {
 		return p, false, false // cancelled
 	}
-	if r.suspect && (company || l.suspects()) {
+	if r.suspect && company || r.lost && l.suspect != nil {
 		return p, false, true
 	}
 	var left time.Duration
@@ -222,6 +214,9 @@ func (v *Queue) assign(l *lane, j *executor.Job, now time.Time, company bool) (p
 	sh.move(r, isAway)
 	r.lane, r.claim = l, v.claimed.Add(1)
 	l.out[r.number] = r
+	if r.lost {
+		v.noteHandOver(sh, r, now)
+	}
 	l.taken++
 	l.chunk = append(l.chunk, r)
 	return peermsg.Task{
@@ -250,51 +245,6 @@ func (v *Queue) takeBack(l *lane) {
 		}
 	}
 	l.chunk = nil
-}
-
-// lost runs again what a thief had, as the next attempt, because it crashed or has forgotten it.
-// The lane is locked.
-func (v *Queue) lost(l *lane, crashed bool) {
-	alone := len(l.out) == 1
-	for number, r := range l.out {
-		delete(l.out, number)
-		sh := v.shard(number)
-		sh.mu.Lock()
-		var next *executor.Job
-		if r.lane == l {
-			next = v.blame(sh, r, l.peer, crashed, alone)
-		}
-		sh.mu.Unlock()
-		if next != nil {
-			v.place(next)
-		}
-	}
-	l.chunk, l.answer, l.jobs, l.parcels = nil, nil, nil, nil
-}
-
-// blame decides what becomes of a task whose worker was lost. One loss among others says nothing, since
-// machines die; from the second in a row on it is charged, and given out alone (protocol 26). The shard is locked.
-func (v *Queue) blame(sh *shard, r *record, peer string, crashed, alone bool) *executor.Job {
-	lost := queuetype.Result{State: "dead", Err: "its worker was lost", Attempts: int(r.job.Attempt), Node: peer}
-	if v.Options.AtMostOnce {
-		lost.Err += ": it may have run, and is not to run twice"
-		v.LogDeath(r.job.ID, lost.Attempts, "lost workers", lost.Err)
-		v.finish(sh, r, isDead, lost)
-		return nil
-	}
-	if crashed && (r.lost || alone) {
-		r.suspect = r.lost
-		r.crashes++
-	}
-	r.lost = r.lost || crashed
-	if r.crashes >= maxCrashes {
-		v.LogDeath(r.job.ID, lost.Attempts, "lost workers", lost.Err)
-		v.finish(sh, r, isDead, lost)
-		return nil
-	}
-	next := *r.job
-	next.Attempt++
-	return v.again(sh, r, &next, isReady, 0)
 }
 
 // settle takes a report of ends. What is not under the current claim changes nothing (T1).
@@ -348,7 +298,7 @@ func (v *Queue) judge(l *lane, p executor.Peer, known bool, now time.Time) time.
 	case !l.gone && left > 0 && (known && p.Boot < l.boot || !known && !l.seen):
 		return left
 	}
-	v.lost(l, true)
+	v.lost(l, thiefAbsent)
 	l.seen, l.gone = false, true
 	// While its name is known the lane refuses what it may still have sent.
 	if !known {
@@ -412,5 +362,6 @@ func (v *Queue) ReviewPeers(peers map[string]executor.Peer, now time.Time) time.
 		p, known := peers[l.peer]
 		wait = min(wait, v.judge(l, p, known, now))
 	}
+	v.reviewAbsences(peers)
 	return wait
 }

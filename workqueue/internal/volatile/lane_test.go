@@ -104,7 +104,8 @@ func TestAThiefOfAnOlderBootGetsNothing(t *testing.T) {
 func TestASuspectIsCancelledWhileItsThiefAsksForAnother(t *testing.T) {
 	hands(t, func(v *Queue, ids []queuetype.TaskID, ask func(ask, ack uint64, want int) *peermsg.StealResponse) {
 		for number := uint64(1); number <= 4; number++ {
-			v.shard(number).entry(number).record.suspect = true
+			r := v.shard(number).entry(number).record
+			r.lost, r.suspect = true, true
 		}
 		require.Equal(t, []uint64{1}, numbers(ask(1, 0, 1)))
 		cancelled := make(chan error)

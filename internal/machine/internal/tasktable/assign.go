@@ -16,6 +16,7 @@ type owner struct {
 	node     string
 	boot     uint64
 	suspects int           // among its claims, of all queues: 0 or 1
+	suspect  *task         // that claim, or nil
 	workers  []*worker     // one for each queue, by name
 	gone     bool          // its session has ended: feed must not put it in line for work again
 	saved    table.Barrier // of itself and its workers
@@ -279,6 +280,10 @@ func (t *Table) claim(a *table.Step, x *task, w *worker) {
 	w.bytes += x.weight()
 	if x.rank == suspects {
 		w.owner.suspects++
+		w.owner.suspect = x
+	}
+	if l := x.losses(); l != nil {
+		l.since, l.ambiguous = a.Clock, false
 	}
 	if w.untold == nil {
 		w.untold = x
@@ -332,6 +337,7 @@ func (t *Table) tell(a *table.Step, w *worker) {
 func (t *Table) assigned(x *task) command.Assigned {
 	g := command.Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == command.StateStopping, Own: x.own()}
 	g.Lendable, g.Confirm, g.Carry = x.lendable(), x.unconfirmed(), x.carry()
+	g.Cleared = t.fifth() && x.lost > 1 && !x.lostTwice()
 	if x.lane != nil {
 		g.OrderKey = x.lane.key
 	}

@@ -149,7 +149,7 @@ func (q *queue) checkOrder() error {
 		if l.tasks == 0 || l.tasks != asks[l] {
 			return fmt.Errorf("tasks: %d ask for %q, not %d", asks[l], l.needs, l.tasks)
 		}
-		if l.vain && q.pick(l, false) != nil {
+		if l.vain && q.pick(l, fresh) != nil {
 			return fmt.Errorf("tasks: somebody is hungry who has %q, and is passed over", l.needs)
 		}
 	}

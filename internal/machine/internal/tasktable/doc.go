@@ -8,9 +8,11 @@
 // here too: every change of behavior depends on the cluster version, and a record's write barrier is
 // called before the record changes. The scripts that test these rules are in that package.
 //
-// The tasks of a dead node run again at once. A task that loses two workers in a row is a suspect. Each
-// node runs one suspect at a time, so the next loss identifies the task. A task is dead after three
-// charged losses; a first loss that it shared with other tasks is not charged (protocol 26).
+// The tasks of a lost worker run again at once. Each loss in a row is charged to a task, except a first
+// one that it shared with others. After two charged losses it is a suspect, and a session starts one
+// suspect at a time, so that the next loss identifies the task (probation.go). From the third on, a loss
+// that identifies it makes it dead, unless a worker returns (losses.go, protocol 26). Below version 5, a
+// task is a suspect from its second loss until an attempt ends, and the third charged loss always kills it.
 //
 // From version 2 on, a schedule accepts a tick only from a node that has seen its latest registration.
 // Its last tick moves back only when it is more than 5 minutes ahead of the leader's wall clock

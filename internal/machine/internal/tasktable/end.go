@@ -296,7 +296,8 @@ func (t *Table) stopped(a *table.Step, x *task) {
 }
 
 // blame remembers a loss that was counted against a task, because it may have been
-// none: a session also expires when its node is cut off or stopped for a while.
+// none: a session also expires when its node is cut off or stopped for a while. From version 5 on,
+// an absence is recorded instead.
 type blame struct {
 	node string
 	boot uint64
@@ -311,6 +312,7 @@ func (b *blame) Fields(k *codec.Coder) {
 
 // acquit forgets which losses were counted against a task.
 func (t *Table) acquit(x *task) {
+	t.forgetLosses(x)
 	if x.crashes > 0 {
 		t.blames = slices.DeleteFunc(t.blames, func(b blame) bool { return b.task == x.id })
 	}
@@ -340,6 +342,7 @@ func (t *Table) dismiss(a *table.Step, s *table.Session) *owner {
 		return nil
 	}
 	o.gone = true
+	o.noteOtherCauses()
 	for _, w := range o.workers {
 		if w.hungry {
 			w.queue.hungry.remove(w)
@@ -364,13 +367,16 @@ func (t *Table) takeBack(a *table.Step, x *task, crashed, alone bool) {
 	}
 }
 
-// lose takes a task from a worker that is gone. The attempt may have been started,
-// so its number is spent. It is charged with the loss if it was alone there, or has lost the one before,
-// too: machines die, and to run all that one had, one after the other, would take hours.
+// lose takes a task from a worker that is gone. The attempt may have started, so its number is spent.
+// The loss is charged to the task if it was alone there, or has also lost its previous worker.
 func (t *Table) lose(a *table.Step, x *task, o *owner, alone bool) {
 	x.changing()
 	x.lost++
 	t.noteFailure(a, x, o.node, "its worker was lost")
+	if t.fifth() {
+		t.chargeLoss(a, x, o, alone)
+		return
+	}
 	again := x.rank <= lost
 	if again || alone {
 		x.crashes++
@@ -378,7 +384,7 @@ func (t *Table) lose(a *table.Step, x *task, o *owner, alone bool) {
 		t.trimBlames()
 	}
 	if most := x.queue.settings.MaxCrashes; uint64(x.crashes) >= most {
-		t.declareDead(a, x, "lost workers", fmt.Sprintf("its worker was lost %d times, the last one on node %s", x.lost, o.node))
+		t.dieOfLosses(a, x, o.node)
 		return
 	}
 	t.move(x, command.StateNone, nil)

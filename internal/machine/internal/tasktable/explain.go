@@ -9,7 +9,7 @@ import (
 
 // detailsSize is about what the details take in a message.
 func detailsSize(m *command.TaskDetails) int {
-	n := len(m.FairKey) + 9*len(m.Wait.Tasks) + int((&taskLog{m.Failures, m.Progress}).size())
+	n := len(m.FairKey) + 9*len(m.Wait.Tasks) + int((&taskLog{failures: m.Failures, progress: m.Progress}).size())
 	for _, label := range m.Wait.Labels {
 		n += len(label) + 1
 	}
@@ -24,10 +24,11 @@ type explainer struct {
 	unmet   map[*line]command.WaitReason
 
 	corrections corrections
+	fifth       bool // all nodes know WaitSuspect
 }
 
 func (t *Table) explainer(q *queue, now moment) *explainer {
-	e := &explainer{queue: q, now: now, unmet: map[*line]command.WaitReason{}, corrections: t.corrections}
+	e := &explainer{queue: q, now: now, unmet: map[*line]command.WaitReason{}, corrections: t.corrections, fifth: t.fifth()}
 	for id, o := range t.owners {
 		if i, found := o.find(q.settings.Queue); found && !o.gone && !t.sessions.Open(id).Silent(now.clock) {
 			e.workers = append(e.workers, o.workers[i])
@@ -56,6 +57,9 @@ func (e *explainer) details(x *task) command.TaskDetails {
 		d.Wait = command.TaskWait{Reason: command.WaitDelay, Until: d.Next}
 	case command.StateRetrying:
 		d.Wait = command.TaskWait{Reason: command.WaitRetry, Until: d.Next}
+		if x.withheld() {
+			d.Wait.Reason = command.WaitSuspect
+		}
 	case command.StateWaiting:
 		d.Wait = command.TaskWait{Reason: command.WaitDependency, Tasks: x.more.ties.after}
 		if len(d.Wait.Tasks) == 0 && x.gate() != "" {
@@ -88,6 +92,8 @@ func (e *explainer) ready(x *task) command.TaskWait {
 		return command.TaskWait{Reason: command.WaitRestore, Until: table.AddWall(e.now.wall, q.still-e.now.clock)}
 	case q.nextStart() > e.now.clock:
 		return command.TaskWait{Reason: command.WaitRate, Until: table.AddWall(e.now.wall, q.nextStart()-e.now.clock)}
+	case e.fifth && x.rank <= lost && slices.ContainsFunc(e.workers, func(w *worker) bool { return w.hungry && w.owner.refuses(x.rank) && x.line().admits(w) }):
+		return command.TaskWait{Reason: command.WaitSuspect}
 	}
 	return command.TaskWait{Reason: command.WaitBusy}
 }

@@ -296,7 +296,7 @@ func (q *queue) matchInTurn(priority int, minPassed uint8) (*task, *worker) {
 		for i := range len(q.choosy) + 1 {
 			l := q.lineAt(i)
 			if next := q.nextOf(l, priority, class); !l.vain && q.passedOver(l)[priority] >= minPassed && next.before(best) {
-				if w := q.pick(l, class == suspects); w != nil {
+				if w := q.pick(l, class); w != nil {
 					best, who = next, w
 				}
 			}

@@ -438,6 +438,14 @@ func (t *Table) restore(s *stored) bool {
 	if len(s.after) > 0 {
 		x.tie().after = s.after
 	}
+	if l := x.losses(); l != nil {
+		if to >= command.StateStopping {
+			return false
+		}
+		for _, b := range l.absences {
+			t.indexAbsence(x, b)
+		}
+	}
 	t.byID.add(x)
 	t.move(x, to, w)
 	switch {
@@ -448,6 +456,7 @@ func (t *Table) restore(s *stored) bool {
 		w.bytes += x.weight()
 		if x.rank == suspects {
 			w.owner.suspects++
+			w.owner.suspect = x
 		}
 	}
 	if x.place != command.StateStopping {

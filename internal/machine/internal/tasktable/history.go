@@ -11,7 +11,7 @@ import (
 )
 
 // From version 2 on a task records, for people, when it started and ended, its recent errors and
-// the progress that its handler reports. No rule depends on any of it.
+// the progress that its handler reports. No rule depends on those.
 
 const (
 	maxFailures    = 5   // that a task keeps
@@ -23,16 +23,23 @@ const (
 type taskLog struct {
 	failures []command.TaskFailure // the oldest first
 	progress command.TaskProgress
+	losses   *losses // kept here because every loss is also a failure
 }
 
-func (l *taskLog) Fields(k *codec.Coder) { codec.List(k, &l.failures); l.progress.Fields(k) }
+func (l *taskLog) Fields(k *codec.Coder) {
+	codec.List(k, &l.failures)
+	l.progress.Fields(k)
+	if k.Has(version.Fifth) && codec.Optional(k, &l.losses) {
+		l.losses.Fields(k)
+	}
+}
 
 // size returns about the bytes of a log, which may be nil.
 func (l *taskLog) size() uint64 {
 	if l == nil {
 		return 0
 	}
-	n := len(l.progress.Note)
+	n := len(l.progress.Note) + l.losses.size()
 	for _, f := range l.failures {
 		n += 48 + len(f.Node) + len(f.Err)
 	}

@@ -108,11 +108,11 @@ func (q *queue) matchAt(priority int, minPassed uint8, refused *bool) (best *tas
 			if x == nil || l.vain || q.passedOver(l)[priority] < minPassed || best != nil && best.id < x.id || r == suspects && *refused {
 				continue
 			}
-			w := q.pick(l, r == suspects)
+			w := q.pick(l, r)
 			if w != nil {
 				best, who = x, w
 			} else if i == 0 {
-				*refused = true // of the open line only a suspect finds nobody
+				*refused = true // only sessions with a suspect refuse a task of the open line
 			}
 		}
 		if best != nil {
@@ -122,9 +122,8 @@ func (q *queue) matchAt(priority int, minPassed uint8, refused *bool) (best *tas
 	return nil, nil
 }
 
-// pick returns the hungry worker whose turn it is among those that a line may have. A
-// suspect needs one whose session has no other.
-func (q *queue) pick(l *line, suspect bool) (other *worker) {
+// pick returns the hungry worker whose turn it is among those that may have a task of this line and rank.
+func (q *queue) pick(l *line, r rank) (other *worker) {
 	met := false
 	for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
 		if l.excludes(w) {
@@ -132,7 +131,7 @@ func (q *queue) pick(l *line, suspect bool) (other *worker) {
 		}
 		has := w.has(l.needs)
 		met = met || has || l.soft
-		if suspect && w.owner.suspects > 0 {
+		if w.owner.refuses(r) {
 			continue
 		}
 		if has {

@@ -50,7 +50,12 @@ func (t *Table) unsuspect(x *task) {
 		return
 	}
 	o := x.owner.owner
-	o.suspects--
+	o.suspects, o.suspect = o.suspects-1, nil
+	t.touchAll(o)
+}
+
+// touchAll touches the queues that a session works at.
+func (t *Table) touchAll(o *owner) {
 	for _, w := range o.workers {
 		t.touch(w.queue)
 	}

@@ -9,10 +9,8 @@ import (
 //
 // A task is in exactly one place (T2) and changes it in [Table.move] only. While it
 // runs it has a claim, a number that no other assignment in the ledger ever had
-// (T1); an attempt ends under its own claim or not at all. A task that has lost two
-// workers in a row is a suspect: it may be what killed them. A session has one suspect at a time,
-// so that the next loss points at one task, and the innocent are cleared by ending
-// their next attempt (protocol 26).
+// (T1); an attempt ends under its own claim or not at all. The package comment describes what happens
+// to a task that loses its workers.
 type Table struct {
 	queues  map[string]*queue
 	byID    roll
@@ -39,6 +37,8 @@ type Table struct {
 	cronStamp   uint64 // see noteStamp
 
 	over []outcome // finished tasks whose successors have not been told, the oldest first
+
+	absent map[string]table.Heap[*absence] // by node, the earliest boot first
 
 	gates map[string]map[command.TaskID]*task // by the key that they wait for
 
@@ -68,6 +68,7 @@ type Env struct {
 // New returns an empty table.
 func New(env Env) *Table {
 	t := &Table{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[command.SessionID]*owner{}, indexBytes: new(int64)}
+	t.absent = map[string]table.Heap[*absence]{}
 	t.Attach(env)
 	return t
 }
@@ -142,7 +143,7 @@ const (
 type rank uint8
 
 const (
-	suspects rank = iota // whose worker was lost, and the next one, too
+	suspects rank = iota // may be what crashes its workers
 	lost                 // whose worker was lost
 	returned             // handed back without an attempt
 	fresh
@@ -362,6 +363,8 @@ func (t *Table) Due(a *table.Step) {
 		case t.correctTask(x):
 		case t.late(a, x):
 			t.expire(a, x)
+		case x.withheld():
+			t.withhold(a, x)
 		case x.gathering():
 			t.declareDead(a, x, "abandoned group", "its group was idle for 7 days and never closed")
 		default:

@@ -1,0 +1,232 @@
+package tasktable
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// From version 5 on, a lost worker is an absence until its node is heard again. If the same process
+// returns, nothing has crashed and the loss is taken back. A later boot confirms the crash. A task that
+// its losses would kill is withheld from workers while one of them is still an absence (protocol 26).
+
+const (
+	// absenceWait is for how long, in cluster time, a task is withheld. It is limited because a
+	// crashed process may be replaced by one with another name.
+	absenceWait = 5 * 60 * second
+
+	// absencesAtOnce limits the work of one renewal. Later renewals do the rest.
+	absencesAtOnce = 1024
+)
+
+// losses describes the workers that a task has lost in a row, beyond task.crashes.
+type losses struct {
+	absences  []*absence
+	since     uint64 // cluster time of the last claim or loss
+	longest   uint64 // ns from claim to loss, of all attempts but the first
+	uncharged bool   // the first loss was shared, so task.crashes does not include it
+	ambiguous bool   // see noteOtherCauses
+}
+
+// absence is a loss that may turn out to be an outage.
+type absence struct {
+	node  string
+	boot  uint64
+	claim command.Token
+	task  *task
+	place int // in Table.absent
+}
+
+func (b *absence) Less(o *absence) bool {
+	return cmp.Or(cmp.Compare(b.boot, o.boot), cmp.Compare(b.claim, o.claim)) < 0
+}
+
+func (b *absence) SetIndex(i int) { b.place = i }
+
+func (l *losses) Fields(k *codec.Coder) {
+	k.ClusterTime(&l.since)
+	k.Uint64(&l.longest)
+	k.Bool(&l.uncharged)
+	k.Bool(&l.ambiguous)
+	for i, n := 0, k.Count(len(l.absences)); i < n && k.Err == nil; i++ {
+		if k.Reading {
+			l.absences = append(l.absences, &absence{})
+		}
+		b := l.absences[i]
+		k.String(&b.node)
+		k.Uint64(&b.boot)
+		k.Uint64((*uint64)(&b.claim))
+	}
+}
+
+// size returns about the bytes of l, which may be nil.
+func (l *losses) size() int {
+	if l == nil {
+		return 0
+	}
+	n := 48
+	for _, b := range l.absences {
+		n += 64 + len(b.node)
+	}
+	return n
+}
+
+// losses returns nil if no loss counts against the task, or none since version 5.
+func (x *task) losses() *losses {
+	if x.more == nil || x.more.log == nil {
+		return nil
+	}
+	return x.more.log.losses
+}
+
+// lostTwice reports whether at least two losses in a row count against the task.
+func (x *task) lostTwice() bool {
+	l := x.losses()
+	return x.rank == suspects || x.crashes > 1 || x.crashes == 1 && l != nil && l.uncharged
+}
+
+// crashesLeft is 0 or less for a task that has reached its queue's MaxCrashes.
+func (x *task) crashesLeft() int { return int(x.queue.settings.MaxCrashes) - int(x.crashes) }
+
+// withheld reports whether the task dies unless one of its absent workers returns. An ordinary retry
+// has no losses, because a reported failure clears them.
+func (x *task) withheld() bool {
+	return x.place == command.StateRetrying && x.losses() != nil && x.crashesLeft() <= 0
+}
+
+// chargeLoss takes a task from a worker that is gone, from version 5 on. The loss can kill the task only
+// if it points at no other: the task was alone there, or on probation.
+func (t *Table) chargeLoss(a *table.Step, x *task, o *owner, alone bool) {
+	again, l := x.rank <= lost, x.losses()
+	if l == nil {
+		l = &losses{since: a.Clock, uncharged: again || !alone}
+		x.logged().losses = l
+	}
+	identified := alone || x.rank == suspects && (!l.ambiguous || x.crashesLeft() <= 0)
+	l.longest = max(l.longest, a.Clock-min(l.since, a.Clock))
+	l.since, l.ambiguous = a.Clock, false
+	if x.crashes < math.MaxUint8 {
+		if again || alone {
+			x.crashes++
+		}
+		if o.id != 0 { // a lender does not know its thief's boot
+			b := &absence{node: o.node, boot: o.boot, claim: x.claim}
+			l.absences = append(l.absences, b)
+			t.indexAbsence(x, b)
+		}
+	}
+	t.move(x, command.StateNone, nil)
+	x.rank, x.more.at = lost, 0
+	if again && x.crashesLeft() <= 1 {
+		x.rank = suspects
+	}
+	if identified && x.crashesLeft() <= 0 {
+		t.withhold(a, x)
+		return
+	}
+	t.requeue(a, x, command.StateScheduled)
+}
+
+// withhold keeps a task from workers while an absent one may still return, and otherwise declares it dead.
+func (t *Table) withhold(a *table.Step, x *task) {
+	l := x.losses()
+	until := table.Later(l.since, absenceWait)
+	if len(l.absences) == 0 || until <= a.Clock {
+		t.dieOfLosses(a, x, x.more.node)
+		return
+	}
+	x.extra().at = table.Later(a.Now(), until-a.Clock)
+	t.requeue(a, x, command.StateRetrying)
+}
+
+func (t *Table) dieOfLosses(a *table.Step, x *task, node string) {
+	t.declareDead(a, x, "lost workers", fmt.Sprintf("its worker was lost %d times, the last one on node %s", x.lost, node))
+}
+
+// SessionHeard is called when a session is opened or renewed, which proves that its process runs.
+// Opening alone is not enough: after a loss of quorum, the new session may precede the end of the old one.
+func (t *Table) SessionHeard(a *table.Step, s *table.Session) {
+	if !t.fifth() {
+		return
+	}
+	for range absencesAtOnce {
+		all := t.absent[s.OpenedBy.Node]
+		if len(all) == 0 || all[0].boot > s.OpenedBy.Boot {
+			break
+		}
+		t.endAbsence(a, all[0], all[0].boot < s.OpenedBy.Boot)
+	}
+	if o := t.owners[s.ID]; o != nil && o.suspects > 0 {
+		t.reviewProbation(a, o.suspect)
+	}
+}
+
+func (t *Table) endAbsence(a *table.Step, b *absence, crashed bool) {
+	x, l := b.task, b.task.losses()
+	x.changing()
+	t.unindexAbsence(b)
+	l.absences = slices.DeleteFunc(l.absences, func(o *absence) bool { return o == b })
+	switch {
+	case !crashed:
+		t.refundLoss(a, x)
+	case x.withheld():
+		t.withhold(a, x)
+	}
+	t.recount(x)
+}
+
+// refundLoss takes back one loss, with the rank that it gave the task.
+func (t *Table) refundLoss(a *table.Step, x *task) {
+	l, withheld := x.losses(), x.withheld()
+	if x.crashes > 0 {
+		x.crashes--
+	} else {
+		l.uncharged = false
+	}
+	switch {
+	case x.crashes == 0 && !l.uncharged:
+		t.acquit(x)
+		t.relax(x, returned)
+	case x.crashesLeft() > 1:
+		t.relax(x, lost)
+	}
+	if withheld {
+		x.more.at = 0
+		t.requeue(a, x, command.StateScheduled)
+	}
+}
+
+// forgetLosses drops the record of a task's losses.
+func (t *Table) forgetLosses(x *task) {
+	l := x.losses()
+	if l == nil {
+		return
+	}
+	for _, b := range l.absences {
+		t.unindexAbsence(b)
+	}
+	x.logged().losses = nil
+	if x.owner != nil && x.rank == suspects { // see owner.refuses
+		t.touchAll(x.owner.owner)
+	}
+}
+
+func (t *Table) indexAbsence(x *task, b *absence) {
+	b.task = x
+	all := t.absent[b.node]
+	all.Push(b)
+	t.absent[b.node] = all
+}
+
+func (t *Table) unindexAbsence(b *absence) {
+	all := t.absent[b.node]
+	all.Remove(b.place)
+	if t.absent[b.node] = all; len(all) == 0 {
+		delete(t.absent, b.node)
+	}
+}

@@ -1,0 +1,216 @@
+package volatile
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Lost workers count against a task as they do in a durable queue (protocol 26, package tasktable).
+// Here, membership tells whether a thief has returned, and a steal request that it has survived a suspect.
+
+const (
+	maxCrashes   = 3               // charged losses, from which on a task can be dead
+	absenceWait  = 5 * time.Minute // for an absent thief, before its loss kills a task
+	minProbation = time.Second
+
+	textLost = "its worker was lost"
+)
+
+// lossKind is what the origin knows about a thief that no longer has its tasks.
+type lossKind uint8
+
+const (
+	thiefForgot    lossKind = iota // it runs, but took the origin for dead
+	thiefAbsent                    // it has crashed or is cut off
+	thiefRestarted                 // it has crashed
+)
+
+// losses describes the thieves that a task has lost in a row. Its shard's mu guards it.
+type losses struct {
+	absent    []executor.Peer // thieves that may still return
+	last      string          // the thief that was lost last
+	since     time.Time       // of the last hand-over or loss
+	longest   time.Duration   // from hand-over to loss, of all attempts but the first
+	uncharged bool            // the first loss was shared, so record.crashes does not include it
+}
+
+// withheld reports whether the task dies unless one of its absent thieves returns.
+func (r *record) withheld() bool { return r.state == isRetrying && r.crashes >= maxCrashes }
+
+// clearLosses forgets all losses of a task. The shard is locked.
+func (s *shard) clearLosses(r *record) {
+	r.lost, r.suspect, r.crashes = false, false, 0
+	delete(s.losses, r)
+}
+
+// lost runs the tasks of a thief again, as their next attempts. The lane is locked.
+func (v *Queue) lost(l *lane, kind lossKind) {
+	alone, ambiguous := len(l.out) == 1, v.lostBefore(l) > 1
+	for number, r := range l.out {
+		delete(l.out, number)
+		sh := v.shard(number)
+		sh.mu.Lock()
+		var next *executor.Job
+		if r.lane == l {
+			next = v.blame(sh, r, kind, alone, ambiguous)
+		}
+		sh.mu.Unlock()
+		if next != nil {
+			v.place(next)
+		}
+	}
+	l.chunk, l.answer, l.jobs, l.parcels, l.suspect = nil, nil, nil, nil, nil
+}
+
+// lostBefore counts the thief's tasks that have lost a worker before. The lane is locked.
+func (v *Queue) lostBefore(l *lane) (n int) {
+	for number, r := range l.out {
+		sh := v.shard(number)
+		sh.mu.Lock()
+		if r.lost {
+			n++
+		}
+		sh.mu.Unlock()
+	}
+	return n
+}
+
+// blame returns the next attempt of a task whose thief was lost, or nil if none starts now. The loss can
+// kill the task only if it was alone there, or on probation. The lane and the shard are locked.
+func (v *Queue) blame(sh *shard, r *record, kind lossKind, alone, ambiguous bool) *executor.Job {
+	thief, next := r.lane, *r.job
+	next.Attempt++
+	r.job = &next
+	if v.Options.AtMostOnce {
+		v.dieOfLoss(sh, r, thief.peer, textLost+": it may have run, and is not to run twice")
+		return nil
+	}
+	if kind == thiefForgot {
+		return v.again(sh, r, &next, isReady, 0)
+	}
+	ls := sh.losses[r]
+	if ls == nil {
+		if sh.losses == nil {
+			sh.losses = map[*record]*losses{}
+		}
+		ls = &losses{since: time.Now(), uncharged: !alone}
+		sh.losses[r] = ls
+	}
+	identified := alone || r.suspect && (!ambiguous || r.crashes >= maxCrashes)
+	ls.last, ls.longest, ls.since = thief.peer, max(ls.longest, time.Since(ls.since)), time.Now()
+	if r.crashes < math.MaxUint8 {
+		if r.lost || alone {
+			r.crashes++
+		}
+		if kind == thiefAbsent {
+			ls.absent = append(ls.absent, executor.Peer{Name: thief.peer, Boot: thief.boot})
+		}
+	}
+	r.lost, r.suspect = true, r.crashes >= maxCrashes-1
+	switch {
+	case !identified || r.crashes < maxCrashes:
+		return v.again(sh, r, &next, isReady, 0)
+	case len(ls.absent) > 0:
+		return v.again(sh, r, &next, isRetrying, absenceWait)
+	}
+	v.dieOfLoss(sh, r, thief.peer, textLost)
+	return nil
+}
+
+// dieOfLoss ends a task whose current job has not started. The shard is locked.
+func (v *Queue) dieOfLoss(sh *shard, r *record, node, text string) {
+	res := queuetype.Result{State: "dead", Err: text, Attempts: int(r.job.Attempt) - 1, Node: node}
+	v.LogDeath(r.job.ID, res.Attempts, "lost workers", text)
+	v.finish(sh, r, isDead, res)
+}
+
+// reviewAbsences takes back the losses of thieves that have returned as the same process, and confirms
+// those of thieves that have restarted.
+func (v *Queue) reviewAbsences(peers map[string]executor.Peer) {
+	var released []*executor.Job
+	some := false
+	for i := range v.shards {
+		sh := &v.shards[i]
+		sh.mu.Lock()
+		for r, ls := range sh.losses {
+			withheld := r.withheld()
+			returned := sh.endAbsences(r, peers)
+			switch some = some || returned; {
+			case withheld && returned:
+				r.timer.Stop()
+				released = append(released, v.again(sh, r, new(*r.job), isReady, 0))
+			case withheld && len(ls.absent) == 0:
+				v.dieOfLoss(sh, r, ls.last, textLost)
+			}
+		}
+		sh.mu.Unlock()
+	}
+	for _, j := range released {
+		v.place(j)
+	}
+	if some && v.Waiting() > 0 {
+		v.offerAll()
+	}
+}
+
+// endAbsences is reviewAbsences for one task, and reports whether a thief has returned. The shard is locked.
+func (s *shard) endAbsences(r *record, peers map[string]executor.Peer) (returned bool) {
+	ls := s.losses[r]
+	ls.absent = slices.DeleteFunc(ls.absent, func(was executor.Peer) bool {
+		if p := peers[was.Name]; !p.Alive || p.Boot != was.Boot {
+			return p.Boot > was.Boot
+		}
+		if returned = true; r.crashes > 0 {
+			r.crashes--
+		} else {
+			ls.uncharged = false
+		}
+		return true
+	})
+	r.suspect = r.suspect && r.crashes >= maxCrashes-1
+	if r.crashes == 0 && !ls.uncharged {
+		s.clearLosses(r)
+	}
+	return returned
+}
+
+// noteHandOver records that a thief gets a task that has lost a worker, and begins the probation of a
+// suspect. The lane and the shard are locked.
+func (v *Queue) noteHandOver(sh *shard, r *record, now time.Time) {
+	probation := minProbation
+	if ls := sh.losses[r]; ls != nil {
+		if ls.since = now; r.crashes >= maxCrashes {
+			probation += 2 * ls.longest
+		}
+	}
+	if r.suspect {
+		r.lane.suspect, r.lane.probationEnd = r, now.Add(probation)
+		v.after(r, probation, v.surplus) // an idle thief asks only when it is notified
+	}
+}
+
+// reviewProbation lets a thief that asks have further suspects if the last one has ended, was cleared or
+// has run long enough. The lane is locked.
+func (v *Queue) reviewProbation(l *lane) {
+	r := l.suspect
+	if r == nil {
+		return
+	}
+	sh := v.shard(r.number)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	switch {
+	case l.out[r.number] != r || !r.suspect:
+	case time.Now().Before(l.probationEnd):
+		return
+	case r.crashes >= maxCrashes:
+		sh.clearLosses(r)
+	default:
+		r.suspect = false
+	}
+	l.suspect = nil
+}
