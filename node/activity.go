@@ -72,6 +72,13 @@ type QueueActivity struct {
 	// Blocking counts the hung handlers that keep other tasks from starting, because Workers.N or
 	// Concurrency is 1.
 	Blocking int `json:"blocking,omitempty"`
+
+	// DeadDropped counts the dead tasks that a limit has dropped before their retention ended: those of
+	// a volatile queue on this node, and those of a durable queue while this node was the Raft leader.
+	DeadDropped uint64 `json:"dead_dropped,omitempty"`
+
+	// DeadPercent is how much a volatile queue uses of its limit on dead tasks on this node.
+	DeadPercent int `json:"dead_percent,omitempty"`
 }
 
 // AttemptCounts counts the attempts that have ended, by outcome.
@@ -107,9 +114,10 @@ func (n *Node) Activity() Activity {
 		a.Calls = append(a.Calls, CallActivity{c.Op, histogramOf(&c.Took)})
 	}
 	for _, q := range r.Queues() {
+		dropped, _ := q.DeadDropped()
 		a.Queues = append(a.Queues, QueueActivity{
 			Queue: q.Name, Delay: histogramOf(&q.Delay), Run: histogramOf(&q.Run), CarryDropped: q.NoCarry.Load(), OldestRunning: q.OldestRunning(),
-			Blocking: int(q.Blocking.Load()),
+			Blocking: int(q.Blocking.Load()), DeadDropped: dropped, DeadPercent: q.DeadPercent(),
 			Attempts: AttemptCounts{
 				Done: q.Attempts[recorder.Done].Load(), Failed: q.Attempts[recorder.Failed].Load(),
 				Dead: q.Attempts[recorder.Dead].Load(), Discarded: q.Attempts[recorder.Discarded].Load(),

@@ -263,6 +263,30 @@ groups:
           summary: Tasks of {{ $labels.queue }} are dead or were cancelled.
           description: List them, fix the cause, and redrive them.
 
+      - alert: ClatterDeadTasksNearLimit
+        expr: |
+          max by (job, limit) (
+            clatter_limit_used{limit=~"queue_dead_tasks|dead_bytes"} / (clatter_limit_max > 0)
+            and on (job, instance) clatter_state_stale == 0
+          ) > 0.8
+          or max by (job, queue) (clatter_task_volatile_dead_ratio) > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: Dead tasks use {{ $value | humanizePercentage }} of their limit ({{ $labels.limit }}{{ $labels.queue }}). At 100% the oldest are dropped.
+          description: Fix what makes the tasks fail. For durable queues, raise the limit with Admin.SetLimit, or redrive the dead tasks.
+
+      # The second term covers a series that begins with its first drop.
+      - alert: ClatterDeadTasksDropped
+        expr: |
+          sum by (job, queue) (
+            increase(clatter_task_dead_dropped_total[10m]) > 0
+            or (clatter_task_dead_dropped_total unless last_over_time(clatter_task_dead_dropped_total[1d] offset 10m))
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A limit has dropped dead tasks of {{ $labels.queue }}, so they cannot be redriven.
+          description: The log names the limit. Fix what makes the tasks fail, and submit the dropped ones again.
+
   - name: clatter-shards
     rules:
       - alert: ClatterShardsNotRunning

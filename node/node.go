@@ -215,6 +215,7 @@ func (n *Node) deciding(cfg Config, env seam.Env, id datadir.Identity) consensus
 		Gated:       cfg.Backups.Strict,
 		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10, JoinComplete: cfg.JoinComplete,
 		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
+		OnDeadDropped: func(queue string, dropped uint64) { n.hooks.Queue(queue).DropDead(dropped) },
 	}
 }
 

@@ -71,6 +71,7 @@ type Config struct {
 	// DeadRetention is how long dead tasks are kept, at most 100 000 of them; other finished tasks
 	// never displace them. The default is 14 days, or Retention if that is longer. For a durable queue
 	// it is cluster-wide, and Retention applies in its place until the cluster is at version 2.
+	// From version 5 on, an outage of the cluster of more than a minute does not count.
 	DeadRetention time.Duration
 
 	// ConcurrencyPerKey is the most tasks of one [FairKey] that nodes have claimed at once in the

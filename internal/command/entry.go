@@ -349,6 +349,15 @@ type Outcome struct {
 
 	// Deaths are the tasks that died without a worker's word. They are for the log, and are not hashed.
 	Deaths []Death
+
+	// DeadLimits are for the log and the metrics, and are not hashed.
+	DeadLimits []DeadLimit
+}
+
+// DeadLimit reports that the dead tasks of a queue are near a limit, or that it has dropped some.
+type DeadLimit struct {
+	Queue, Limit string
+	Dropped      uint64
 }
 
 // Death is a task that the state machine has declared dead.

@@ -166,7 +166,9 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (_ command.Outcome, er
 	out := m.newOutcome(stamp, len(cmds))
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: index, Clock: m.clock, Wall: stamp.Wall, Out: &out}}
 	a.Budget = m.budgetFor(cmds)
+	realBefore := m.now()
 	out.WallJump = m.followWall(&stamp, term)
+	skipOutage(m.tasks, realBefore, m.now())
 	m.runDue(a, stamp.Clock)
 	a.Clock = stamp.Clock
 	produced := m.produced()

@@ -156,6 +156,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64
 		m.Incarnation, m.Floor, m.IDs = next, floor, max(m.IDs, floor)
 	}
 	m.inheritRealTime(a, old)
+	skipOutage(old.tasks, old.now(), m.Real.At(a.Clock))
 	if m.ClusterVersion >= version.Fourth {
 		m.locks.inheritDelays(a, &old.locks, then)
 	}

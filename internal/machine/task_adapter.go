@@ -25,6 +25,13 @@ func (p taskPart) ended(a *apply, id command.SessionID, crashed bool) {
 
 func (p taskPart) Fields(k *codec.Coder) { p.tasks.Fields(k) }
 
+// skipOutage tells the tasks of a leap in real time. Small ones are left out, because skew causes them constantly.
+func skipOutage(tasks *tasktable.Table, from, to uint64) {
+	if to > table.Later(from, wallSlack) {
+		tasks.SkipOutage(to - from)
+	}
+}
+
 // taskSessions shows the sessions to the task table.
 type taskSessions struct{ all *sessions }
 

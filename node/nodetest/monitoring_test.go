@@ -99,6 +99,14 @@ func (s *scraped) startTask(h workqueue.Handler[string]) {
 	require.NoError(s.t, errorOf(q.Submit(s.t.Context(), "job")))
 }
 
+// expireTasks lets n tasks die in a queue that keeps ten.
+func (s *scraped) expireTasks(n int) {
+	require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitQueueDeadTasks, 10))
+	q := leaveQueue(s.t, s.client, "troubled", workqueue.Config{})
+	require.NoError(s.t, errorOf(q.SubmitSlice(s.t.Context(), make([]string, n), workqueue.ExpireAfter(time.Second))))
+	s.run(3*scrapeInterval, nil)
+}
+
 func (s *scraped) lock(name string) *lock.Hold {
 	h, err := s.client.Mutex(name).Lock(s.t.Context())
 	require.NoError(s.t, err)
@@ -377,6 +385,8 @@ var alertFaults = []struct {
 		require.NoError(s.t, q.Cron(s.t.Context(), "report", workqueue.Every(10*time.Second), time.Time.String, workqueue.RunOnce))
 		s.run(4*time.Minute, nil)
 	}},
+	{alert: "DeadTasksNearLimit", fault: func(s *scraped) { s.expireTasks(9) }},
+	{alert: "DeadTasksDropped", fault: func(s *scraped) { s.expireTasks(11) }},
 	{alert: "TasksFailed", fault: func(s *scraped) {
 		id, err := s.jobs.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))
 		require.NoError(s.t, err)

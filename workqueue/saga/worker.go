@@ -20,7 +20,7 @@ import (
 // tasks. When ctx ends it finishes the calls in progress, within w.Drain, hands their runs to other
 // nodes and returns nil. A leaving node does the same. Then, and after Close, the error Is [consensus.ErrClosed].
 //
-// Handle also finds runs whose task has died, because it lost three nodes in one call or was
+// Handle also finds runs whose task has died, because one call kept crashing its nodes or it was
 // cancelled, and makes them [Stuck] within two minutes.
 func (s *Saga[T]) Handle(ctx context.Context, w workqueue.Workers) error {
 	sweeping, stop := context.WithCancel(ctx)

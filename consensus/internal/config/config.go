@@ -49,6 +49,10 @@ type Config struct {
 	// goroutine and not after Close. It must not block. Default nil.
 	OnLeader func(name string, term uint64)
 
+	// OnDeadDropped is called on the leader when a limit has dropped n dead tasks, and with 0 when
+	// one is near. It must not block. Default nil.
+	OnDeadDropped func(queue string, n uint64)
+
 	// Expect is the number of nodes that bootstrap a cluster together; 0 only joins. It must be the
 	// same on all of them. If more than that are in sight all must agree, and more than half
 	// are always needed.

@@ -8,19 +8,27 @@ import (
 	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
 )
 
-// logDeaths logs the tasks that the state machine has declared dead. Only the writer of an entry does,
-// because other replicas would repeat it, and may be replaying an old log.
+// logDeaths reports the tasks that the state machine has declared dead, and what the limits do to dead tasks.
+// Only the writer of an entry does, because other replicas would repeat it, and may be replaying an old log.
 func (v *Voter) logDeaths(out *command.Outcome) {
-	if len(out.Deaths) == 0 || out.Stamp.Proposer != v.proposer {
+	if len(out.Deaths)+len(out.DeadLimits) == 0 || out.Stamp.Proposer != v.proposer {
 		return
 	}
+	start := false
 	for _, d := range out.Deaths {
 		id := "d" + strconv.FormatUint(uint64(d.ID), 16) // as package workqueue shows it
-		if v.deaths.Add(deathlog.Death{Queue: d.Queue, Task: id, Attempt: int(d.Attempts), Cause: d.Cause, Err: d.Err}) {
-			v.spawn(func(ctx context.Context) {
-				v.deaths.Flush(v.cfg.Logger)
-				v.deaths.Run(ctx, v.cfg.Logger)
-			})
+		start = v.deaths.Add(deathlog.Death{Queue: d.Queue, Task: id, Attempt: int(d.Attempts), Cause: d.Cause, Err: d.Err}) || start
+	}
+	for _, l := range out.DeadLimits {
+		if v.cfg.OnDeadDropped != nil {
+			v.cfg.OnDeadDropped(l.Queue, l.Dropped)
 		}
+		start = v.deaths.AddLimit(l.Queue, l.Limit, "raise the limit with Admin.SetLimit, or redrive the dead tasks; purge those that are no longer needed", l.Dropped) || start
+	}
+	if start {
+		v.spawn(func(ctx context.Context) {
+			v.deaths.Flush(v.cfg.Logger)
+			v.deaths.Run(ctx, v.cfg.Logger)
+		})
 	}
 }

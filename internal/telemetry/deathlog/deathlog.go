@@ -20,11 +20,15 @@ type Death struct {
 	Err         string
 }
 
-type kind struct{ queue, cause string }
+type kind struct{ queue, cause, limit string }
 
 type line struct {
 	first  Death
 	others int
+
+	// Of a line from AddLimit.
+	limit, advice string
+	dropped       uint64
 }
 
 // Log collects deaths. The zero value is ready to use.
@@ -36,18 +40,26 @@ type Log struct {
 }
 
 // Add records a death and does not block. If it returns true, the caller must call [Log.Flush] and then [Log.Run].
-func (l *Log) Add(d Death) (start bool) {
+func (l *Log) Add(d Death) (start bool) { return l.add(line{first: d}) }
+
+// AddLimit is [Log.Add] for a limit on the dead tasks of a queue: it has dropped some, or is near if dropped is 0.
+func (l *Log) AddLimit(queue, limit, advice string, dropped uint64) (start bool) {
+	return l.add(line{first: Death{Queue: queue}, limit: limit, advice: advice, dropped: dropped})
+}
+
+func (l *Log) add(one line) (start bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k := kind{d.Queue, d.Cause}
+	k := kind{one.first.Queue, one.first.Cause, one.limit}
 	if known := l.byKind[k]; known != nil {
 		known.others++
+		known.dropped += one.dropped
 		return false
 	}
 	if l.byKind == nil {
 		l.byKind = map[kind]*line{}
 	}
-	l.byKind[k] = &line{first: d}
+	l.byKind[k] = new(one)
 	l.lines = append(l.lines, l.byKind[k])
 	start, l.running = !l.running, true
 	return start
@@ -74,9 +86,15 @@ func (l *Log) Flush(log *slog.Logger) {
 	l.lines, l.byKind = nil, nil
 	l.mu.Unlock()
 	for _, one := range lines {
-		d := &one.first
-		log.Warn("a task is dead", "queue", d.Queue, "task", d.Task, "attempt", d.Attempt, "err", d.Err, "cause", d.Cause, "others", one.others,
-			"advice", "fix the cause, then call Queue.Redrive or submit the task again")
+		switch d := &one.first; {
+		case one.dropped > 0:
+			log.Warn("the oldest dead tasks were dropped at a limit", "queue", d.Queue, "limit", one.limit, "dropped", one.dropped, "advice", one.advice)
+		case one.limit != "":
+			log.Warn("dead tasks are near a limit, beyond which the oldest are dropped", "queue", d.Queue, "limit", one.limit, "advice", one.advice)
+		default:
+			log.Warn("a task is dead", "queue", d.Queue, "task", d.Task, "attempt", d.Attempt, "err", d.Err, "cause", d.Cause, "others", one.others,
+				"advice", "fix the cause, then call Queue.Redrive or submit the task again")
+		}
 	}
 }
 

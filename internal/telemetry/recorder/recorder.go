@@ -101,6 +101,7 @@ type Queue struct {
 	mu     sync.Mutex
 	oldest []func() time.Duration // see Track
 	streak streak
+	dead   deadTasks
 }
 
 // Queue returns the series of a queue.

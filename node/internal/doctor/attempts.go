@@ -24,6 +24,9 @@ type attempts struct {
 	blocking []string // nodes with a hung handler under a limit of 1
 	oldest   time.Duration
 	oldestOn string // a node, if one has reported a long attempt
+
+	deadDropped uint64
+	deadPercent int
 }
 
 func (e *examination) attemptsByQueue() map[string]attempts {
@@ -40,6 +43,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 			if own.OldestRunning > max(a.oldest, longWait) {
 				a.oldest, a.oldestOn = own.OldestRunning, display.Name(v.name)
 			}
+			a.deadDropped, a.deadPercent = a.deadDropped+own.DeadDropped, max(a.deadPercent, own.DeadPercent)
 			all[own.Queue] = a
 		}
 	}
@@ -62,6 +66,7 @@ func (e *examination) checkAttempts() {
 	for _, queue := range slices.Sorted(maps.Keys(all)) {
 		e.checkFailing(queue, all[queue])
 		e.checkRunning(queue, all[queue])
+		e.checkDropped(queue, all[queue])
 	}
 }
 

@@ -12,6 +12,7 @@ const (
 
 func (e *examination) checkCapacity() {
 	for _, l := range e.State.Limits {
+		e.checkDeadLimit(l)
 		if l.Name == node.LimitMemoryBytes && l.Max == defaultMemoryLimit && l.Used >= largeState {
 			e.report(Note, "memory_unlimited", "Set memory_bytes to what the smallest voter can spare; see 'clatter limits set --help'.",
 				"The state takes %d MiB on every voter and standby, and memory_bytes is not set, so it can outgrow their memory.", l.Used>>20)

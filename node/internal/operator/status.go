@@ -50,13 +50,19 @@ type Attempts struct {
 	Queue         string        `json:"queue"`
 	Failing       uint64        `json:"failing,omitempty"` // recent failures since the last success
 	OldestRunning time.Duration `json:"oldest_running_ns,omitempty"`
-	Blocking      int           `json:"blocking,omitempty"` // hung handlers under a limit of 1
+	Blocking      int           `json:"blocking,omitempty"`     // hung handlers under a limit of 1
+	DeadDropped   uint64        `json:"dead_dropped,omitempty"` // as in node.QueueActivity, but 0 a day after the last drop
+	DeadPercent   int           `json:"dead_percent,omitempty"`
 }
 
-// AttemptsOf lists the queues that have failing or running attempts.
+// AttemptsOf lists the queues that have failing or running attempts, or many dead tasks.
 func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
 	for _, q := range r.Queues() {
-		if a := (Attempts{q.Name, q.Failing(), q.OldestRunning(), int(q.Blocking.Load())}); a.Failing > 0 || a.Blocking > 0 || a.OldestRunning > 0 {
+		a := Attempts{Queue: q.Name, Failing: q.Failing(), OldestRunning: q.OldestRunning(), Blocking: int(q.Blocking.Load()), DeadPercent: q.DeadPercent()}
+		if n, last := q.DeadDropped(); time.Since(last) < 24*time.Hour {
+			a.DeadDropped = n
+		}
+		if a != (Attempts{Queue: q.Name}) {
 			all = append(all, a)
 		}
 	}

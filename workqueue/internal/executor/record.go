@@ -58,11 +58,22 @@ func (x *Executor) warn(kind string, j *Job, what, why string, attrs ...any) {
 // LogDeath logs a dead task in the background, so a caller may hold a lock. cause is a fixed text.
 func (x *Executor) LogDeath(id queuetype.TaskID, attempt int, cause, err string) {
 	if x.deaths.Add(deathlog.Death{Queue: x.Name, Task: string(id), Attempt: attempt, Cause: cause, Err: err}) {
-		x.env.Go(func() {
-			x.deaths.Flush(x.env.Log)
-			x.deaths.Run(x.env.Ctx, x.env.Log)
-		})
+		x.env.Go(x.logDeaths)
 	}
+}
+
+// ReportDeadLimit logs that a volatile queue is near its limit on dead tasks, or has dropped some, and
+// counts those. A caller may hold a lock.
+func (x *Executor) ReportDeadLimit(dropped uint64) {
+	x.Metrics.DropDead(dropped)
+	if x.deaths.AddLimit(x.Name, "dead tasks of a volatile queue", "fix what makes the tasks fail; if their errors are not needed, shorten DeadRetention", dropped) {
+		x.env.Go(x.logDeaths)
+	}
+}
+
+func (x *Executor) logDeaths() {
+	x.deaths.Flush(x.env.Log)
+	x.deaths.Run(x.env.Ctx, x.env.Log)
 }
 
 // interrupted reports whether an attempt was stopped from outside: by a drain, a cancellation or the

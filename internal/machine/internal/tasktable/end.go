@@ -211,7 +211,7 @@ func (t *Table) bury(a *table.Step, x *task, how command.TaskState) {
 	if how == command.StateDead {
 		t.rememberStart(a, x)
 	}
-	x.more.at = a.Now()
+	x.more.at = a.Now() - min(x.skipped(), a.Now())
 	t.setAlarm(x)
 	t.advance(a, x)
 	t.countMember(a, x, command.StateRunning, how)
@@ -222,6 +222,9 @@ func (t *Table) bury(a *table.Step, x *task, how command.TaskState) {
 		t.tellSuccessors(x, how)
 	}
 	t.keep(x)
+	if how == command.StateDead {
+		t.warnOfDeadLimits(a, q)
+	}
 	t.touch(q)
 }
 

@@ -73,6 +73,9 @@ func (q *queue) state(k *codec.Coder) {
 	if k.Has(version.Fourth) {
 		codec.List(k, &q.sweeps)
 	}
+	if k.Has(version.Fifth) {
+		q.guard.Fields(k)
+	}
 }
 
 // readQueue reads what queue.Fields has written and must change with it. They are two functions,

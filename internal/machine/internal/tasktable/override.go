@@ -56,6 +56,6 @@ func (t *Table) overrideQueue(a *table.Step, s *table.Session, c *command.Overri
 	q.override.used = true
 	q.override.set |= c.Set
 	adoptSettings(&q.override.values, &c.QueueSettings, c.Set)
-	t.configure(a, q, base, &command.SettingsChange{Node: s.OpenedBy.Node})
+	t.configure(a, q, base, 0, false, &command.SettingsChange{Node: s.OpenedBy.Node})
 	return command.Result{}
 }

@@ -12,6 +12,9 @@ func (t *Table) KeepSettings(present *Table, clock uint64) {
 		if mine.inheritControls(q); present.fourth() {
 			mine.carryStarts(&before, clock)
 		}
+		if present.fifth() {
+			mine.inheritRetentions(&before, q)
+		}
 		mine.still = max(q.still, present.lastBelief(q))
 		if present.third() { // the starts since the backup still count against the rate
 			mine.onTime = max(mine.onTime, q.onTime)

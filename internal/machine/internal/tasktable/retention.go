@@ -68,8 +68,10 @@ func (q *queue) keptIn(pool int) *taskList {
 
 // retention returns how long the queue keeps the tasks of a pool. By default dead letters are kept
 // at least as long as other tasks.
-func (q *queue) retention(pool int) uint64 {
-	switch s := &q.settings; {
+func (q *queue) retention(pool int) uint64 { return retentionOf(&q.settings, pool) }
+
+func retentionOf(s *command.QueueSettings, pool int) uint64 {
+	switch {
 	case pool == resultPool:
 		return s.Retention
 	case s.DeadRetention != 0:
@@ -139,7 +141,7 @@ func (t *Table) trim(a *table.Step, q *queue) (finished bool) {
 		if !a.Spend(table.WorkEvict) {
 			return false
 		}
-		t.forget(cmp.Or(q.expired.First, q.letters.First))
+		t.evict(a, cmp.Or(q.expired.First, q.letters.First), deadTasksLimit)
 	}
 	return true
 }
@@ -164,7 +166,7 @@ func (t *Table) touchOverfull() {
 func (t *Table) trimPools(a *table.Step) {
 	for i := range t.pools {
 		for t.overfull(i) && a.Spend(table.WorkEvict) {
-			t.forget(t.pools[i].shares[0].queue.keptIn(i).First)
+			t.evict(a, t.pools[i].shares[0].queue.keptIn(i).First, deadBytesLimit)
 		}
 	}
 }
@@ -235,7 +237,7 @@ func (t *Table) KeepRetentions(d *command.Declaration) (changed bool) {
 	}
 	set := d.Set
 	if set == 0 && !d.Worker || !t.second() {
-		set = command.SetRetention | command.SetDeadRetention
+		set = setRetentions
 	}
 	defaults, declared := &queue{settings: withDefaults(command.QueueSettings{})}, &queue{settings: q.settings}
 	for pool, field := range [...]*uint64{resultPool: &d.Retention, letterPool: &d.DeadRetention} {

@@ -17,7 +17,7 @@ import (
 // When a session ends, the settings that it set follow the remaining declarations. One that none of
 // them sets returns to its default if the queue has a live worker, and otherwise keeps its value, so
 // that stopping a service changes nothing. A retention is never shortened that way, because that
-// would delete tasks.
+// would delete tasks. From version 5 on, the remaining declarations do not shorten it either.
 
 // adoptSettings copies some settings from another value.
 func adoptSettings(m, from *command.QueueSettings, some command.Setting) {
@@ -101,15 +101,16 @@ func (t *Table) set(a *table.Step, s *table.Session, c *command.Declaration) com
 	}
 	change := command.SettingsChange{Node: s.OpenedBy.Node}
 	if c.Set == 0 && !c.Worker {
-		t.configure(a, t.queue(c.Queue), c.QueueSettings, &change)
+		t.configure(a, t.queue(c.Queue), c.QueueSettings, setRetentions, false, &change)
 		return command.Result{}
 	}
-	known := t.declarers.has(s.ID, c.Queue)
+	known, returning := t.declarers.has(s.ID, c.Queue), c.Rank != 0
 	if !known && t.declarers.n >= t.limit.Workers {
 		return table.Full(command.BoundWorkers, "sessions that configure queues", t.limit.Workers)
 	}
 	q := t.queue(c.Queue)
 	q.savedDeclared.BeforeWrite(q)
+	declared := c.Set
 	switch {
 	case known: // a repeated declaration keeps its place
 		d := &q.declared[q.declarationOf(s.ID)]
@@ -120,8 +121,10 @@ func (t *Table) set(a *table.Step, s *table.Session, c *command.Declaration) com
 		at := sort.Search(len(q.declared), func(i int) bool { return q.declared[i].Rank > c.Rank })
 		q.declared = slices.Insert(q.declared, at, declaration{s.ID, *c})
 		t.declarers.add(s.ID, c.Queue)
+	default: // the session is ending, so its declaration is ignored
+		declared = 0
 	}
-	t.configure(a, q, q.configured(), &change)
+	t.configure(a, q, q.configured(), declared, returning, &change)
 	change.Rank = c.Rank
 	return command.Result{Body: a.Encode(&change, 128)}
 }
@@ -144,12 +147,15 @@ func (t *Table) rankOf(a *table.Step, q *queue, earlier uint64) uint64 {
 }
 
 // configure puts the declarations and the override in force on top of base. It completes change, and reports it to
-// the sessions with a declaration if the settings differ.
-func (t *Table) configure(a *table.Step, q *queue, base command.QueueSettings, change *command.SettingsChange) {
+// the sessions with a declaration if the settings differ. See guardRetentions for declared and returning.
+func (t *Table) configure(a *table.Step, q *queue, base command.QueueSettings, declared command.Setting, returning bool, change *command.SettingsChange) {
 	for i := range q.declared {
 		adoptSettings(&base, &q.declared[i].QueueSettings, q.declared[i].Set)
 	}
 	change.Before, change.After = q.settings, q.override.apply(withDefaults(base))
+	if t.fifth() {
+		q.guardRetentions(&change.After, declared, returning)
+	}
 	t.enforce(a, q, change.After)
 	if change.Before == change.After || len(q.declared) == 0 {
 		return
@@ -185,7 +191,7 @@ func (t *Table) withdrawFrom(a *table.Step, q *queue, s *table.Session) {
 		}
 		adoptSettings(&base, &defaults, set)
 	}
-	t.configure(a, q, base, &command.SettingsChange{Node: s.OpenedBy.Node, Ended: true})
+	t.configure(a, q, base, 0, false, &command.SettingsChange{Node: s.OpenedBy.Node, Ended: true})
 }
 
 // hasLiveWorker does not count sessions that are about to end: when all workers fail together, the

@@ -121,6 +121,8 @@ type queue struct {
 	sweeps        []openSweep                 // from cluster version 4 on
 	formerHolders map[string]table.List[task] // by unique key; see task.formerKey
 
+	guard retentionGuard // from cluster version 5 on
+
 	savedTasks                             table.Barrier
 	savedUniques, savedLanes, savedTenants table.MapBarrier
 	savedTurns, savedDeclared              table.Barrier // of the queue itself
@@ -318,7 +320,7 @@ func (x *task) wakes() uint64 {
 		if x.list().First != x { // those behind it are forgotten later
 			return 0
 		}
-		return table.Later(x.more.at, x.queue.retention(x.pool()))
+		return table.Later(table.Later(x.more.at, x.skipped()), x.queue.retention(x.pool()))
 	case x.place == command.StateWaiting && x.more.deadline == 0:
 		return x.abandonAt()
 	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.

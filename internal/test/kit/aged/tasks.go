@@ -2,6 +2,7 @@ package aged
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
@@ -131,6 +132,25 @@ func (b *builder) lostTasks() {
 	b.claim(crashed, queue, 1)
 	b.do(crashed, command.OpCloseSession, &command.CloseSession{Lost: true})
 	b.claim(b.open("worker"), queue, 1)
+}
+
+// suspectTasks leaves a suspect whose session ended while another task that had lost workers ran there.
+func (b *builder) suspectTasks() {
+	if b.version < version.Fifth {
+		return
+	}
+	const queue = "aged/suspects"
+	ids := b.submit(queue, command.TaskSpec{}, command.TaskSpec{})
+	for i, starts := range []int{2, 2, 2, 1} {
+		worker := b.open(name("crashed", i))
+		for _, task := range b.claim(worker, queue, starts) {
+			b.finish(worker, queue, task, command.End{How: command.EndReceived})
+		}
+		b.do(worker, command.OpWant, &command.Want{Queue: queue, N: uint64(len(ids))})
+		b.wait(time.Second)
+		b.do(nil, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{worker.id}})
+		b.do(worker, command.OpCloseSession, &command.CloseSession{Lost: true})
+	}
 }
 
 // deadLetters leaves dead tasks with all that they need to be redriven.

@@ -1,0 +1,50 @@
+package recorder
+
+import "time"
+
+// deadTasks is what the limits on dead tasks do to a queue. Queue.mu guards it.
+type deadTasks struct {
+	dropped  uint64
+	lastDrop time.Time
+	percent  []func() int // see TrackDead
+}
+
+// DropDead counts n dead tasks that a limit has dropped before their retention ended.
+func (q *Queue) DropDead(n uint64) {
+	if q == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.dead.dropped += n; n > 0 {
+		q.dead.lastDrop = time.Now()
+	}
+}
+
+// DeadDropped returns the count of DropDead, and when it last grew.
+func (q *Queue) DeadDropped() (n uint64, last time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.dead.dropped, q.dead.lastDrop
+}
+
+// TrackDead adds a source for DeadPercent.
+func (q *Queue) TrackDead(percent func() int) {
+	if q == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.dead.percent = append(q.dead.percent, percent)
+}
+
+// DeadPercent returns how much a volatile queue uses of its limit on dead tasks.
+func (q *Queue) DeadPercent() (most int) {
+	q.mu.Lock()
+	sources := q.dead.percent
+	q.mu.Unlock()
+	for _, percent := range sources {
+		most = max(most, percent())
+	}
+	return most
+}
