@@ -172,7 +172,7 @@ func TestTheBackupStoreOfAReleaseOpens(t *testing.T) {
 					p.leave()
 				}
 				restartAll(t, all)
-				verify(all, manifests, "restored")
+				verify(all, manifests, "restored", "succeeded")
 			})
 		}
 	})

@@ -66,6 +66,7 @@ type dataset struct {
 	path, prefix string // the prefix is the base name of the manifest's path
 	filling      bool
 	restored     bool // from a backup, which has no sessions or history, and gives new revisions
+	succeeded    bool // restored from the backup store, by a cluster that takes the place of the old one
 	busy         bool // later writes may have pushed it out of the history
 
 	mu sync.Mutex // guards Notes
@@ -80,8 +81,9 @@ func fill(ctx context.Context, n *node.Node, path string, level int, schedules b
 	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))
 }
 
-func verify(ctx context.Context, n *node.Node, path string, restored, busy bool) {
-	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path), restored: restored, busy: busy}
+func verify(ctx context.Context, n *node.Node, path string, options []string) {
+	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path)}
+	d.restored, d.succeeded, d.busy = slices.Contains(options, "restored"), slices.Contains(options, "succeeded"), slices.Contains(options, "busy")
 	check(json.Unmarshal(must(os.ReadFile(path)), &d.manifest))
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.read, f.use} })
 }

@@ -91,10 +91,32 @@ func readSession(d *dataset) {
 	d.unchanged("suspended session", mine)
 }
 
+// keepsLeases reports whether the locks of a long session are still taken, although the session is gone.
+func (d *dataset) keepsLeases() bool { return d.succeeded && d.Level >= 4 }
+
+// takeKeptLock checks that a lock stays taken until it is revoked, and then gets a token above last.
+func takeKeptLock(d *dataset, name string, last lock.Token) {
+	m := d.Mutex(d.name(name))
+	expectError("the kept lock "+name, errorOf(m.TryLock(d.ctx)), lock.ErrLocked)
+	check(m.RevokeUnsafe(d.ctx, "its holder is gone"))
+	h := must(m.TryLock(d.ctx))
+	expect(h.Token() > last, "token of %s: %d after %d", name, h.Token(), last)
+	check(h.Unlock(d.ctx))
+}
+
 func useSession(d *dataset) {
 	s, err := d.Resume(d.ctx, noted[session.ID](d, "session"), noted[[]byte](d, "secret"))
 	if d.restored {
 		expectError("resume after a restore", err, session.ErrNotFound)
+		if d.keepsLeases() {
+			for _, name := range []string{"held", "read", "left", "right"} {
+				tokens := noted[map[string]lock.Token](d, "tokens")
+				takeKeptLock(d, name, max(tokens[name], tokens[d.name(name)]))
+			}
+			expectError("permits of the old session", errorOf(d.Semaphore(d.name("shared"), 3).TryAcquire(d.ctx, 2)), lock.ErrLocked)
+			awaitDeletion(d, d.KV(d.name("")), "ephemeral")
+			return
+		}
 		s = must(d.Session(d.ctx, late))
 	} else {
 		check(err)

@@ -247,6 +247,9 @@ func readRetained(d *dataset) {
 }
 
 func useRetained(d *dataset) {
+	if d.keepsLeases() {
+		takeKeptLock(d, "retained", noted[lock.Token](d, "retained token"))
+	}
 	if !d.restored {
 		s := must(d.Resume(d.ctx, noted[session.ID](d, "retaining session"), noted[[]byte](d, "retaining secret")))
 		check(s.Close(d.ctx))

@@ -120,8 +120,8 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 	case "fill": // MANIFEST LEVEL [no-schedules]
 		fill(ctx, n, arg, must(strconv.Atoi(args[1])), !slices.Contains(args, "no-schedules"))
 		return "null", nil
-	case "verify": // MANIFEST [restored] [busy]
-		verify(ctx, n, arg, slices.Contains(args, "restored"), slices.Contains(args, "busy"))
+	case "verify": // MANIFEST [restored] [succeeded] [busy]
+		verify(ctx, n, arg, args)
 		return "null", nil
 	case "backup":
 		var backup bytes.Buffer
@@ -166,7 +166,7 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 // writeBulk adds 1 MiB to the log and nothing to the state. Unlike a number of entries, a long log
 // causes a snapshot however recent the last one is.
 func writeBulk(ctx context.Context, n *node.Node) {
-	value := make([]byte, 64<<10)
+	value := slices.Repeat([]byte{1}, 64<<10) // the log masks zeros, and golden files would not compress
 	for range 16 {
 		expectError("a put at a wrong revision", errorOf(n.KV("").Put(ctx, "bulk", value, kv.IfRev(1))), kv.ErrConflict)
 	}
