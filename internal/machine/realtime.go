@@ -48,19 +48,23 @@ func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	lead := r.Lead(s.Clock, s.Wall)
 	switch lag := uint64(-lead); {
 	case lead > 0:
-		// The upper half of the range is left for the durations that are added to real time.
-		r.Adjust(m.clock, min(uint64(lead), math.MaxInt64-min(m.now(), math.MaxInt64)), lead)
-		if lead > wallSlack {
-			r.Leap, r.LeapID = uint64(lead), command.TaskID(m.WithIncarnation(m.IDs))
+		if undid := catchUp(r, m.clock, lead); lead > wallSlack {
+			r.Leap, r.LeapUndid, r.LeapID = uint64(lead), undid, command.TaskID(m.WithIncarnation(m.IDs))
 		}
 	case lag <= wallSlack:
 	case max(lag, r.Leap)-min(lag, r.Leap) < wallSlack:
 		// The clock is back where it was before the last leap, which therefore was no outage.
 		r.Adjust(m.clock, 0, lead)
-		m.tasks.CorrectClock(r.LeapID, lag, m.now())
-		r.Leap, r.LeapID = 0, 0
+		if lag > r.LeapUndid {
+			m.tasks.CorrectClock(r.LeapID, lag-r.LeapUndid, m.now())
+		}
+		r.SetBack = table.Later(r.SetBack, r.LeapUndid)
+		r.Leap, r.LeapUndid, r.LeapID = 0, 0, 0
 	case r.BehindSince != 0 && s.Clock-r.BehindSince >= wallPatience:
 		r.Adjust(m.clock, 0, lead)
+		if m.ClusterVersion >= version.Fifth {
+			r.SetBack = table.Later(r.SetBack, lag)
+		}
 	default:
 		if r.BehindSince == 0 {
 			r.BehindSince = max(s.Clock, 1)
@@ -71,10 +75,32 @@ func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	return jump
 }
 
+// catchUp follows a wall clock that is ahead of real time by lead, and returns the part that did not
+// count as an outage. A step of at least half of what the clock was set back is taken for its correction,
+// because real time has counted that period already. Smaller steps are outages, or a clock that was
+// rightly set back by a year would hide them all.
+func catchUp(r *table.RealClock, clock uint64, lead int64) (undid uint64) {
+	if lead > wallSlack && uint64(lead) >= r.SetBack/2 {
+		undid = min(uint64(lead), r.SetBack)
+		r.SetBack -= undid
+	}
+	// The upper half of the range is left for the durations that are added to real time.
+	r.Adjust(clock, min(uint64(lead)-undid, math.MaxInt64-min(r.At(clock), math.MaxInt64)), lead)
+	return undid
+}
+
 // inheritRealTime continues the real time of a backup, plus the wall time since it was taken.
 // All state that holds real times comes from the backup, so none of them needs to be moved.
+//
+// From cluster version 5 on it also takes over what the backup knows of the wall clock, so that a clock
+// which was behind at the backup, or is behind now, ages nothing when it is corrected.
 func (m *Machine) inheritRealTime(a *apply, old *Machine) {
 	if m.ClusterVersion < version.Second {
+		return
+	}
+	if r := &m.Real; m.ClusterVersion >= version.Fifth {
+		*r = table.RealClock{Clock: a.Clock, Now: old.now(), Wall: old.Real.Wall, SetBack: old.Real.SetBack, Term: r.Term, Jumps: r.Jumps}
+		catchUp(r, a.Clock, max(r.Lead(a.Clock, a.Wall), 0))
 		return
 	}
 	m.Real.Adjust(a.Clock, 0, 0)

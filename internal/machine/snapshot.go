@@ -82,7 +82,8 @@ func decodedFrom(k *codec.Coder, moved *codec.ClockShift) (*Machine, error) {
 		return nil, k.Err
 	}
 	if moved != nil && moved.KeepReal {
-		m.Real.Clock, m.Real.Now = moved.Now, m.Real.At(moved.Then)
+		m.Real.Adjust(moved.Then, 0, 0)
+		m.Real.Clock = moved.Now
 	}
 	return m, m.Check()
 }

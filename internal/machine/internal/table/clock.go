@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // RealClock measures real time, on which the delays, deadlines and retention periods that users
@@ -26,6 +27,10 @@ type RealClock struct {
 	// The last large step forward, and the last id that was minted before it.
 	Leap   uint64
 	LeapID command.TaskID
+
+	// From cluster version 5 on: how far the expected wall clock was set back to follow a clock that
+	// stayed behind, and the part of Leap that only undid such a step.
+	SetBack, LeapUndid uint64
 }
 
 // At converts a cluster time to real time.
@@ -59,6 +64,10 @@ func (r *RealClock) Fields(k *codec.Coder) {
 	k.Uint64(&r.Jumps)
 	k.Uint64(&r.Leap)
 	k.Uint64((*uint64)(&r.LeapID))
+	if k.Has(version.Fifth) {
+		k.Uint64(&r.SetBack)
+		k.Uint64(&r.LeapUndid)
+	}
 }
 
 // Later adds a duration to a cluster time; the end of time is the latest. Durations come
