@@ -54,7 +54,7 @@ type Info struct {
 	Holders []Owner       `json:"holders"`            // the first of those who have it: all, unless their labels take more than 1 MiB
 	Waiters []Owner       `json:"waiters"`            // likewise the first in line, in the order in which they will be served
 	Permits int           `json:"permits,omitempty"`  // of a semaphore, all together
-	Delay   time.Duration `json:"delay_ns,omitempty"` // nobody is granted the name for so long, at least; see WithLockDelay
+	Delay   time.Duration `json:"delay_ns,omitempty"` // the name stays taken for so long, or the part of it that was held in a restored backup; see WithLockDelay
 	Free    time.Duration `json:"free_ns,omitempty"`  // since the last holder let go; 0 while somebody has it
 	Usage   Usage         `json:"usage"`
 }

@@ -194,6 +194,10 @@ type Revoke struct {
 	Reason string
 }
 
+// DelayOnly is a token that no hold has. From cluster version 5 on, an unsafe [Revoke] with it ends the
+// lock delay of a name and leaves its holders alone.
+const DelayOnly Token = 1<<64 - 1
+
 func (m *Revoke) Fields(k *codec.Coder) {
 	k.Uint8((*uint8)(&m.Space))
 	k.String(&m.Name)

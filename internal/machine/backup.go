@@ -98,7 +98,7 @@ func (m *Machine) endSessions(to Destination) error {
 	m.tasks.Settle(&a.Step)
 	m.locks.due(&apply{m: m, Step: table.Step{Shared: a.Shared, Clock: 1<<64 - 1, Out: a.Out}}) // lock delays are all that is left
 	for _, n := range delays {
-		m.locks.postpone(m.locks.inUse(n.lock.space, n.lock.name), table.Later(m.clock, n.delay))
+		m.locks.postpone(m.locks.inUse(n.lock.space, n.lock.name), n.closed, n.shares...)
 	}
 	m.limits.IntoBackup(&a.Step)
 	m.history.restart(m.LastRev)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -13,7 +14,8 @@ import (
 // A backup has no sessions, so its locks are free. Their holders may still be running, though, and what
 // they have sent to other systems may still be on its way. From cluster version 4 on, a name with a lock
 // delay therefore stays taken, for as long as after the expiry of its holder's session. In a cluster
-// that succeeds the backup's, so does any name whose holder's lease may still be running.
+// that succeeds the backup's, so does any name whose holder's lease may still be running. From version 5 on,
+// permits and holds for reading keep only their share of the name taken.
 
 // Destination describes the cluster that a backup is made for. The zero value frees all names.
 type Destination struct {
@@ -32,8 +34,9 @@ func (d Destination) KeepsDelays() bool { return d.Version >= version.Fourth }
 // takenName is a hold, or a lock delay that is running. Times are in ns.
 type takenName struct {
 	lock  *lock
-	lease uint64 // of the holder's session; 0 without a holder
-	delay uint64 // after the lease
+	lease uint64   // of the holder's session; 0 without a holder
+	delay uint64   // after the lease
+	slots []uint64 // of the shares that are taken; nil for the whole name
 }
 
 // taken yields all holds and running lock delays.
@@ -41,18 +44,35 @@ func (m *Machine) taken() iter.Seq[takenName] {
 	return func(yield func(takenName) bool) {
 		for i := range m.locks.names {
 			for k := range m.locks.names[i].from("") {
-				if x := k.delay(); x != nil && x.at > m.clock && !yield(takenName{k, 0, x.at - m.clock}) {
+				closed, shares := k.delayed()
+				if closed > m.clock && !yield(takenName{k, 0, closed - m.clock, nil}) {
 					return
+				}
+				for _, s := range shares {
+					if s.until > m.clock && !yield(takenName{k, 0, s.until - m.clock, []uint64{s.slot}}) {
+						return
+					}
 				}
 				for h := k.holder; h != nil; h = h.next {
 					givenBack := h.session.Ended && !h.session.Crashed // and not cleaned up yet
-					if !givenBack && !yield(takenName{k, h.session.LeaseEnd(0), h.detail().lockDelay}) {
+					if !givenBack && !yield(takenName{k, h.session.LeaseEnd(0), h.detail().lockDelay, m.slotsOf(h)}) {
 						return
 					}
 				}
 			}
 		}
 	}
+}
+
+// slotsOf returns the shares that a hold keeps taken in a backup, or nil for its whole name.
+func (m *Machine) slotsOf(h *request) []uint64 {
+	switch {
+	case m.ClusterVersion < version.Fifth:
+		return nil
+	case h.shared && h.lock.space == command.SpaceLock:
+		return []uint64{0}
+	}
+	return h.detail().slots
 }
 
 // HolderLeases returns the distinct times, in rising order, for which locks, permits and leaderships stay
@@ -73,15 +93,26 @@ func (m *Machine) HolderLeases(delays bool) (leases []time.Duration) {
 	return slices.Compact(leases)
 }
 
-// delaysFor returns the names that stay taken at the destination, each with the time that is left as its delay.
-func (m *Machine) delaysFor(to Destination) (kept []takenName) {
+// delaysFor returns a lock delay for each name that stays taken at the destination. Their timers are not set.
+func (m *Machine) delaysFor(to Destination) (kept []lockDelay) {
 	if !to.KeepsDelays() {
 		return nil
 	}
 	elapsed := uint64(max(to.Elapsed, 0))
 	for n := range m.taken() {
-		if total := table.Later(n.lease, n.delay); total > elapsed && (n.delay > 0 || to.Succeeds) {
-			kept = append(kept, takenName{lock: n.lock, delay: total - elapsed})
+		total := table.Later(n.lease, n.delay)
+		if total <= elapsed || n.delay == 0 && !to.Succeeds {
+			continue
+		}
+		if len(kept) == 0 || kept[len(kept)-1].lock != n.lock {
+			kept = append(kept, lockDelay{timer: timer{lock: n.lock}})
+		}
+		d, until := &kept[len(kept)-1], table.Later(m.clock, total-elapsed)
+		if len(n.slots) == 0 {
+			d.closed = max(d.closed, until)
+		}
+		for _, slot := range n.slots {
+			d.shares = append(d.shares, share{slot, until})
 		}
 	}
 	return kept
@@ -94,13 +125,14 @@ func (l *locks) inheritDelays(a *apply, old *locks, then uint64) {
 	for _, x := range old.timers {
 		k := x.lock
 		mine := l.lookup(k.space, k.name)
-		if x.at <= then || mine != nil && (mine.last >= k.last || mine.holder != nil) {
+		closed, shares := k.delay().after(then, a.Clock)
+		if closed == 0 && len(shares) == 0 || mine != nil && (mine.last >= k.last || mine.holder != nil) {
 			continue
 		}
 		if mine == nil {
 			l.adopt(k)
 		}
-		l.postpone(l.inUse(k.space, k.name), table.Later(a.Clock, x.at-then))
+		l.postpone(l.inUse(k.space, k.name), closed, shares...)
 	}
 }
 

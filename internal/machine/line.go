@@ -110,18 +110,18 @@ func (k *lock) unseat(r *request) {
 	r.unlink(&k.holder)
 }
 
-// fits reports whether there is room for r beside those who have the lock. Nobody fits in
-// while a lock delay runs.
+// fits reports whether there is room for r beside the holders and the shares that a lock delay
+// keeps taken. Nobody fits while a lock delay closes the whole name.
 func (k *lock) fits(r *request) bool {
-	switch {
-	case k.delay() != nil:
+	switch closed, kept := k.delayed(); {
+	case closed != 0:
 		return false
-	case k.holder == nil:
+	case k.holder == nil && len(kept) == 0:
 		return true
 	case k.space == command.SpaceSemaphore:
-		return int(k.given)+len(r.more.slots) <= int(k.permits)
+		return int(k.given)+len(kept)+len(r.more.slots) <= int(k.permits)
 	}
-	return r.shared && k.holder.shared
+	return r.shared && (k.holder == nil || k.holder.shared)
 }
 
 // ready reports whether r is first in every line that it stands in, and fits in
@@ -258,12 +258,19 @@ func (n *numbering) has(slot uint64) bool {
 func (n *numbering) choose(k *lock, slots []uint64) {
 	if n.taken == nil {
 		n.taken = make([]uint64, k.permits/64+1)
+		take := func(s uint64) {
+			if s < uint64(k.permits) { // after a Resize there may be others, which nobody gets
+				n.taken[s/64] |= 1 << (s % 64)
+			}
+		}
 		for h := k.holder; h != nil; h = h.next {
 			for _, s := range h.more.slots {
-				if s < uint64(k.permits) { // after a Resize there may be others, which nobody gets
-					n.taken[s/64] |= 1 << (s % 64)
-				}
+				take(s)
 			}
+		}
+		_, kept := k.delayed()
+		for _, s := range kept {
+			take(s.slot)
 		}
 	}
 	for i := range slots {

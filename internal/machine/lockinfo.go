@@ -4,6 +4,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // tryInfo is how many holders and waiters the answer of a failed Try names; N counts all
@@ -27,7 +28,8 @@ func (k *lock) info(now uint64, most uint32) command.LockInfo {
 		}
 	}
 	if delay := k.delay(); delay != nil {
-		info.Delay = max(delay.at, now) - now
+		_, end := delay.ends()
+		info.Delay = max(end, now) - now
 	}
 	return info
 }
@@ -156,13 +158,11 @@ func (k *lock) write(c *codec.Coder) {
 	}
 }
 
-// header codes what a lock is without its holders and its line, and returns when its delay ends, or 0.
-func (k *lock) header(c *codec.Coder) (freeAt uint64) {
+// header codes what a lock is without its holders and its line, and returns its lock delay as [lock.delayed] does.
+func (k *lock) header(c *codec.Coder) (freeAt uint64, kept []share) {
 	var permits uint64
 	var use usage
-	if delay := k.delay(); delay != nil {
-		freeAt = delay.at
-	}
+	freeAt, kept = k.delayed()
 	permits = uint64(k.permits)
 	if k.use != nil {
 		use = *k.use
@@ -172,8 +172,11 @@ func (k *lock) header(c *codec.Coder) (freeAt uint64) {
 	c.Uint64(&freeAt)
 	c.Uint64(&permits)
 	use.Fields(c)
+	if c.Has(version.Fifth) {
+		codec.List(c, &kept)
+	}
 	if !c.Reading {
-		return freeAt
+		return freeAt, kept
 	}
 	if permits > command.MaxPermits {
 		c.Fail("permits")
@@ -182,13 +185,13 @@ func (k *lock) header(c *codec.Coder) (freeAt uint64) {
 	if use != (usage{}) {
 		k.use = new(use) // a copy, so that writing allocates nothing
 	}
-	return freeAt
+	return freeAt, kept
 }
 
 // read reads one lock and ties it to the sessions, which are read before the locks.
 func (l *locks) read(c *codec.Coder, space command.Space) {
 	var head lock
-	freeAt := head.header(c)
+	freeAt, kept := head.header(c)
 	if c.Err != nil || l.lookup(space, head.name) != nil {
 		c.Fail("lock")
 		return
@@ -199,9 +202,7 @@ func (l *locks) read(c *codec.Coder, space command.Space) {
 		k.use = head.use
 		l.of(space).ranked.Push(k)
 	}
-	if freeAt != 0 {
-		l.postpone(k, freeAt)
-	}
+	l.postpone(k, freeAt, kept...)
 	for range c.Count(0) { // a request in the wrong list stands nowhere, and Check refuses the state
 		if r := l.readRequest(c, k); r != nil && r.held() {
 			k.seat(r)

@@ -60,14 +60,6 @@ type lock struct {
 	gone    bool // forgotten, by a command that may still have it in hand
 }
 
-// delay returns the timer before whose end nobody is granted, or nil if none runs.
-func (k *lock) delay() *timer {
-	if k.use == nil {
-		return nil
-	}
-	return k.use.delay
-}
-
 // request is an Acquire that was let in: a wait, and once it has a token, a hold.
 // (session, seq) is its identity for ever. Its token is none: readers who are together
 // share one, and a late release of a reader who is gone would take the lock from the same

@@ -70,30 +70,6 @@ func (l *locks) disarm(more *details) {
 	}
 }
 
-// postpone keeps a name taken until then at least. Permits of a semaphore are lost one by
-// one, and the latest delay is for all.
-func (l *locks) postpone(k *lock, until uint64) {
-	switch u := l.used(k); {
-	case u.delay == nil:
-		u.delay = &timer{at: until, lock: k}
-		l.timers.Push(u.delay)
-		l.delays++
-	case u.delay.at < until:
-		u.delay.at = until
-		l.timers.Fix(u.delay.place)
-	}
-}
-
-// endDelay ends the running lock delay of a name, and hands the name over.
-func (l *locks) endDelay(a *apply, k *lock) {
-	l.timers.Remove(k.use.delay.place)
-	l.changing(k)
-	k.use.delay = nil
-	l.delays--
-	k.grant(a, nil)
-	l.rest(k)
-}
-
 func (l *locks) next() (uint64, bool) {
 	if l.tooManyIdle() {
 		return 0, true
@@ -110,8 +86,8 @@ func (l *locks) due(a *apply) {
 	l.trimIdle(a)
 	for len(l.timers) > 0 && l.timers[0].at <= a.Clock && a.Spend(table.WorkLockTimers) {
 		switch x := l.timers[0]; {
-		case x.hold == nil: // a lock delay is over
-			l.endDelay(a, x.lock)
+		case x.hold == nil: // a lock delay is over, or a part of it
+			l.endDelay(a, x.lock, a.Clock)
 		case x.hold.session.Ended:
 			l.drop(a, x.hold)
 		case x.hold.awaitsHandover() && !x.hold.more.ending && x.hold.unaskedUntil() > a.Clock: // a timer of the process before
@@ -179,7 +155,7 @@ func (s *session) noted() (all []command.Note) {
 
 // revoke asks for a name back, or takes it. It is refused as a whole where it would give
 // one session more notes than a renewal can carry. From cluster version 4 on, Unsafe also ends the
-// lock delay of a name without holders.
+// lock delay of a name without holders, and from version 5 on that of any name.
 func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 	if len(c.Reason) > command.MaxLabel {
 		return table.Invalid("revoke: reason is longer than 1 KiB")
@@ -194,9 +170,11 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 			}
 		}
 	}
+	fifth := a.ClusterVersion >= version.Fifth
+	endsDelay := c.Unsafe && k != nil && k.delay() != nil && (c.Token == 0 || fifth && c.Token == command.DelayOnly)
 	if len(holds) == 0 {
-		if c.Unsafe && c.Token == 0 && a.ClusterVersion >= version.Fourth && k != nil && k.delay() != nil {
-			l.endDelay(a, k)
+		if endsDelay && a.ClusterVersion >= version.Fourth {
+			l.endDelay(a, k, 1<<64-1)
 			return command.Result{Token: k.last}
 		}
 		return command.Result{Code: command.NotFound}
@@ -213,6 +191,9 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 	}
 	for _, r := range holds {
 		l.demand(a, r, c)
+	}
+	if endsDelay && fifth {
+		l.endDelay(a, k, 1<<64-1)
 	}
 	return command.Result{Token: k.last, N: uint64(len(holds))}
 }

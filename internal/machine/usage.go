@@ -15,9 +15,9 @@ import (
 // them.
 type usage struct {
 	command.Usage
-	vacant uint64 // since when nobody has it; 0 while somebody does
-	first  uint64 // of a semaphore that was resized: how many permits it had
-	delay  *timer // see lock.delay; it follows a hold that has ended, so the name has a usage
+	vacant uint64     // since when nobody has it; 0 while somebody does
+	first  uint64     // of a semaphore that was resized: how many permits it had
+	delay  *lockDelay // see lock.delay; it follows a hold that has ended, so the name has a usage
 
 	former [4]uint16 // from version 3 on: other numbers of permits that it had, the latest first
 

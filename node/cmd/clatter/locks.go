@@ -28,7 +28,7 @@ func locksCommand(a *app) *cobra.Command {
 
 const kindSemaphore = "semaphore"
 
-// lockView is a lock or a semaphore. One name can be both.
+// lockView is a lock, a semaphore or, while a lock delay keeps it vacant, an election. One name can be all of them.
 type lockView struct {
 	Kind string `json:"kind"`
 	lock.Info
@@ -237,7 +237,10 @@ func locksRevokeCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "revoke NAME", Short: "Take a lock or a semaphore's permits from the holders",
 		Long: `Tell the holders of a lock or semaphore to stop. It is free when they have released it,
-or when their lease has ended.`,
+or when their lease has ended.
+
+With --unsafe, a lock is free at once. Of a semaphore or an election, --unsafe frees only what
+stays taken for holders that are gone, after a restore or for a lock delay.`,
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(lockNames),
 		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
 			name := args[0]
@@ -247,21 +250,31 @@ or when their lease has ended.`,
 			look := func() (lockView, error) {
 				ctx, cancel := a.bounded(ctx)
 				defer cancel()
-				return findLock(ctx, n, name, semaphore)
+				l, err := findLock(ctx, n, name, semaphore)
+				if unsafe && !semaphore && l.Holding == 0 && l.Delay == 0 {
+					if delayed, found := findDelayed(ctx, n, name); found {
+						return delayed, nil
+					}
+				}
+				return l, err
 			}
 			l, err := look()
 			what, risk := l.Kind+" "+display.Quote(name), ""
+			delayOnly := unsafe && (l.Kind == kindSemaphore || l.Kind == kindElection)
 			switch {
 			case err != nil:
 				return err
 			case l.Holding == 0 && (!unsafe || l.Delay == 0):
 				return withExit(exitNotFound, fmt.Errorf("nobody holds %s", what))
-			case unsafe && l.Kind == kindSemaphore:
-				return usageErrorf("--unsafe is for locks, and %s is not one", what)
+			case delayOnly && l.Delay == 0:
+				return usageErrorf("--unsafe only ends the lock delay of a semaphore, and %s has none; revoke its permits without --unsafe", what)
 			case unsafe:
 				risk = " at once, although the holder may go on working"
 			}
 			from := cmp.Or(l.holders(), "its last holder")
+			if delayOnly {
+				from = "its former holders"
+			}
 			if err := a.confirm(ctx, "Revoke %s from %s%s", what, from, risk); err != nil {
 				return err
 			}
@@ -270,7 +283,7 @@ or when their lease has ended.`,
 				if err != nil {
 					return err
 				}
-				if !slices.Equal(now.Holders, l.Holders) {
+				if delayOnly && now.Delay == 0 || !delayOnly && !slices.Equal(now.Holders, l.Holders) {
 					return withExit(exitConflict, fmt.Errorf("the holders of %s have changed, so nothing was revoked", what))
 				}
 			}
@@ -282,6 +295,8 @@ or when their lease has ended.`,
 				}
 			}
 			switch {
+			case delayOnly:
+				err = endDelay(ctx, n, &l, reason)
 			case l.Kind == kindSemaphore:
 				err = n.Semaphore(name, l.Permits).Revoke(ctx, grace, reason)
 			case unsafe:
@@ -299,7 +314,7 @@ or when their lease has ended.`,
 	flags.BoolVar(&semaphore, "semaphore", false, "the semaphore, if a lock has the same name")
 	flags.DurationVar(&grace, "grace", 0, "request the release, and end the holders' contexts only after this time")
 	flags.StringVar(&reason, "reason", operatorReason, "`text` that the holders are told")
-	flags.BoolVar(&unsafe, "unsafe", false, "free the lock at once, also from a lock delay; only a fence then keeps the old holder out")
+	flags.BoolVar(&unsafe, "unsafe", false, "free a lock at once, or end the lock delay of any name; only a fence then keeps the old holder out")
 	cmd.MarkFlagsMutuallyExclusive("unsafe", "grace")
 	return cmd
 }

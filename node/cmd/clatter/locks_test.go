@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestLocksShowsHoldersWaitersAndTheGraph(t *testing.T) {
@@ -68,6 +69,41 @@ func TestAnUnsafeRevocationEndsALockDelay(t *testing.T) {
 	h, err := m.TryLock(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, h.Unlock(t.Context()))
+}
+
+func TestAnUnsafeRevocationEndsTheDelayOfASemaphoreOrElectionAndSparesHolders(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	n, led := c.node(t), t.Name()+"/led"
+	pool := n.Semaphore(t.Name(), 2)
+	healthy, err := pool.Acquire(t.Context(), 1)
+	require.NoError(t, err)
+	s, err := n.Session(t.Context(), time.Minute)
+	require.NoError(t, err)
+	_, err = pool.Acquire(t.Context(), 1, lock.WithSession(s), lock.WithLockDelay(time.Hour))
+	require.NoError(t, err)
+	// Through the public API, only a restore delays an election.
+	_, err = s.Do(t.Context(), command.OpAcquire, &command.Acquire{Space: command.SpaceElection, Name: led, LockDelay: uint64(time.Hour)})
+	require.NoError(t, err)
+	c.fails(t, exitUsage, "locks", "revoke", t.Name(), "--yes", "--unsafe")
+	c.ok(t, "sessions", "close", s.ID().String(), "--yes")
+	eventually(t, "the delays run", func() bool {
+		_, first := findDelayed(t.Context(), n, t.Name())
+		_, second := findDelayed(t.Context(), n, led)
+		return first && second
+	})
+
+	c.ok(t, "locks", "revoke", t.Name(), "--yes", "--unsafe")
+	freed, err := pool.TryAcquire(t.Context(), 1)
+	require.NoError(t, err)
+	require.NoError(t, healthy.Verify(t.Context()))
+	require.NoError(t, healthy.Unlock(t.Context()))
+	require.NoError(t, freed.Unlock(t.Context()))
+
+	require.Contains(t, c.ok(t, "locks", "revoke", led, "--yes", "--unsafe"), "election")
+	leadership, err := n.Election(led).Campaign(t.Context(), nil)
+	require.NoError(t, err)
+	require.NoError(t, leadership.Resign(t.Context()))
 }
 
 func TestSessionsAreListedAndClosed(t *testing.T) {

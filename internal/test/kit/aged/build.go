@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Written is a time shortly after the last entry of the state. Nothing that [Read] lists expires within
@@ -26,10 +27,13 @@ func Build(clusterVersion int) (*machine.Machine, error) { return build(clusterV
 
 func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 	b := &builder{m: machine.New(), version: clusterVersion, thin: thin, index: 1, wall: Written.Add(-time.Hour).UnixNano()}
+	if clusterVersion >= version.Fifth {
+		b.wall -= int64(time.Hour) - 4*jump // what slowClock adds
+	}
 	for _, step := range []func(){
 		b.bootstrap,
 		b.restore, // early, because it replaces most tables
-		b.clockJumps,
+		b.slowClock, b.clockJumps,
 		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
 		b.keys, b.counters, b.onceKeys, b.limiters,
 		b.queues, b.tasks, b.lostTasks, b.suspectTasks, b.deadLetters, b.fairTasks, b.groups, b.openSweeps, b.supersededTask, b.schedules,

@@ -29,14 +29,27 @@ func (b *builder) bootstrap() {
 	b.app = b.open("app")
 }
 
-// restore restores an empty backup while a task runs. That begins a new incarnation, which also makes
+// restore restores a backup without data while a task runs. That begins a new incarnation, which also makes
 // IDs, tokens and revisions as long as they get.
 func (b *builder) restore() {
 	b.submit("restored", command.TaskSpec{})
 	b.claim(b.open("before the restore"), "restored", 1)
-	for piece := range machine.Pieces(machine.Empty(uint8(b.version), b.wall).Encode()) {
+	for piece := range machine.Pieces(b.backup()) {
 		b.do(b.app, command.OpRestore, piece)
 	}
+}
+
+// backup returns an empty backup. From version 5 on, it keeps some permits of a semaphore taken.
+func (b *builder) backup() []byte {
+	old := &builder{m: machine.Empty(uint8(b.version), b.wall), version: b.version, wall: b.wall}
+	if b.version < version.Fifth {
+		return old.m.Encode()
+	}
+	old.acquire(old.open("holder"), command.Acquire{Space: command.SpaceSemaphore, Name: "restored", Permits: 2, Limit: 10})
+	backup, err := old.m.IntoBackup(machine.Destination{Version: b.version, Succeeds: true})
+	b.check(old.err)
+	b.check(err)
+	return backup
 }
 
 // arrival leaves a restore unfinished after more than one block of its backup.
@@ -52,6 +65,15 @@ func (b *builder) arrival() {
 
 // jump is a step of the wall clock that is too large to pass for skew.
 const jump = int64(61 * time.Second)
+
+// slowClock sets the wall clock back for long enough that it is taken as correct.
+func (b *builder) slowClock() {
+	if b.version >= version.Fifth {
+		b.stepWall(-4 * jump)
+		b.wait(time.Hour)
+		b.stepWall(0)
+	}
+}
 
 // clockJumps sets the wall clock forward and back again, which is stored as a correction each time.
 func (b *builder) clockJumps() {
@@ -90,5 +112,8 @@ func (b *builder) correctedTasks() {
 // wrongClock leaves the wall clock far behind, after a jump forward that was not corrected.
 func (b *builder) wrongClock() {
 	b.stepWall(jump)
+	if b.version >= version.Fifth {
+		b.stepWall(3 * jump) // undoes most of slowClock
+	}
 	b.stepWall(-5 * jump)
 }

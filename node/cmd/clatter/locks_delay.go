@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node"
+)
+
+const kindElection = "election"
+
+// findDelayed returns the semaphore or else the election of that name, if a lock delay keeps it taken.
+// A kind that cannot be read counts as not found, because a policy may hide it.
+func findDelayed(ctx context.Context, n *node.Node, name string) (l lockView, found bool) {
+	for _, l.Kind = range []string{kindSemaphore, kindElection} {
+		res, err := n.Queues().Ledger().Query(ctx, &command.Query{Kind: command.QueryLock, Space: l.space(), Name: name})
+		var info command.LockInfo
+		if err == nil && res.Code == command.OK && command.Decode(res.Body, &info) == nil && info.Delay > 0 {
+			l.Info = lock.InfoOf(&info)
+			return l, true
+		}
+	}
+	return l, false
+}
+
+func (l *lockView) space() command.Space {
+	if l.Kind == kindElection {
+		return command.SpaceElection
+	}
+	return command.SpaceSemaphore
+}
+
+// endDelay ends the lock delay of a semaphore or an election. Its present holders keep what they have.
+func endDelay(ctx context.Context, n *node.Node, l *lockView, reason string) error {
+	revoke := command.Revoke{Space: l.space(), Name: l.Name, Token: command.DelayOnly, Unsafe: true, Reason: reason}
+	err := n.Consensus().RequireVersion(ctx, version.Fifth)
+	if errors.Is(err, consensus.ErrVersion) && l.Holding == 0 { // version 4 can only revoke the whole name
+		revoke.Token, err = 0, n.Consensus().RequireVersion(ctx, version.Fourth)
+	}
+	if err != nil {
+		return err
+	}
+	res, err := n.Queues().Ledger().Do(ctx, command.OpRevoke, &revoke)
+	if err != nil || res.Code == command.NotFound { // the delay has just ended by itself
+		return err
+	}
+	return session.Refused("end the lock delay", res)
+}
