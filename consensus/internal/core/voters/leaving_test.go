@@ -93,3 +93,29 @@ func TestTargetIsTheLargestSettingOfTheNewestMajority(t *testing.T) {
 	}
 	require.Equal(t, 5, Target([]Setting{{3, 1}, {3, 1}, {5, 1}}), "nodes that started together all count")
 }
+
+func TestASilentVoterKeepsItsVoteWhileALeavingOneCanWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		then   func(*View)
+		voters int
+	}{
+		"it was paused":            {func(v *View) { v.Seats[2].Active = true }, 2},
+		"gossip reports it failed": {func(v *View) { v.Nodes[2].Alive = false }, 1},
+		"its replica has stopped":  {func(v *View) { v.Nodes[2].Sick = true }, 1},
+		"time runs out":            {func(v *View) { v.Nodes[1].Urgent = true }, 1},
+	} {
+		v := View{Self: 1, Commit: 10}
+		for i, name := range []string{"leader", "leaving", "silent"} {
+			v.Nodes = append(v.Nodes, Node{ID: uint64(i + 1), Name: name, Alive: true, Spoken: true, Leaving: i == 1})
+			v.Seats = append(v.Seats, Seat{ID: uint64(i + 1), Name: name, Voter: true, Active: i != 2, Match: 10})
+		}
+		pilot := New(Settings{Voters: 3, Standbys: 2, ReplaceAfter: 30 * time.Second})
+		for second := range 16 {
+			if v.Now += time.Second; second == 8 {
+				c.then(&v)
+			}
+			carryOut(&v, pilot.Next(&v))
+		}
+		require.Len(t, v.voters(), c.voters, name)
+	}
+}
