@@ -116,8 +116,9 @@ type Config struct {
 
 	// FinalizeAfter is how long the cluster waits, after its last node was upgraded, before it
 	// raises its version. Until then a node is rolled back by restarting it with the older build.
-	// The longest value among the living nodes applies, and the wait starts again with each new
-	// leader. [FinalizeManually], or any negative value, on one living node holds the version until
+	// The longest value among the members applies, including those that are listed as failed, and
+	// the wait starts again with each new leader. A failed member with an older build extends it to
+	// an hour. [FinalizeManually], or any negative value, on one member holds the version until
 	// [Admin.Finalize]; it also keeps a new cluster at version 1. At least 1 s if positive.
 	// Default 10 minutes.
 	FinalizeAfter time.Duration

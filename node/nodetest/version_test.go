@@ -380,3 +380,37 @@ func TestPowerLossDuringFinalizationLeavesOneVersion(t *testing.T) {
 	}
 	require.Len(t, outcomes, 2, "the steps must span the commit: %v", outcomes)
 }
+
+func TestAMemberThatIsCutOffStillDelaysFinalizing(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	for name, m := range map[string]struct {
+		level        int
+		after, rises time.Duration
+	}{
+		"manual":      {2, node.FinalizeManually, 0},
+		"longer wait": {2, 2 * time.Minute, 2 * time.Minute},
+		"older build": {1, upgradeWait, time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				u := upgrading{nodetest.Empty(t, 2, nodetest.Configure(func(i int, c *node.Config) {
+					c.Join, c.Expect, c.NonVoter, c.FinalizeAfter = c.Join[:1], 1-i, i == 1, []time.Duration{upgradeWait, m.after}[i]
+				})), t, 1}
+				u.restartAt(1, 0)
+				u.restartAt(2, 0)
+				u.restartAt(m.level, 1)
+				time.Sleep(time.Second)
+				u.Isolate(1)
+				time.Sleep(90 * time.Second)
+				u.requireVersion(1)
+				u.Crash(1)
+				if time.Sleep(m.rises); m.rises == 0 {
+					requireBlockedBy(t, u.Node(0).Consensus().RequireVersion(u.ctx(), 2), "n1")
+					require.NoError(t, u.Node(0).Admin().Finalize(u.ctx()))
+				}
+				u.requireVersion(2)
+			})
+		})
+	}
+}

@@ -99,6 +99,36 @@ func Blockers(to int, members []Peer, seats []command.Seat, holds bool) []outcom
 	return SortBlockers(all)
 }
 
+// FailedHolders returns the failed members that are configured to hold the version.
+func FailedHolders(failed []Peer) (all []outcome.Blocker) {
+	for _, p := range failed {
+		if p.FinalizeAfter < 0 {
+			all = append(all, outcome.Blocker{Node: p.Name, BuildLevel: LevelOf(p.Announcement),
+				Reason: "is listed as failed, and holds the version because its FinalizeAfter is manual (check its network, or call Admin.Finalize)"})
+		}
+	}
+	return SortBlockers(all)
+}
+
+// failedOlderWait is the least wait while a member with an older build is listed as failed. It may be cut
+// off, and finalizing would lock it out. But a deploy that kills its old nodes looks the same, and should
+// not have to wait a day until gossip forgets them.
+const failedOlderWait = time.Hour
+
+// FinalizeWait returns how long no node must have blocked version to, and why. Raising the version cannot
+// be undone, so the most cautious member decides, whether it is alive or failed.
+func FinalizeWait(to int, members []Peer) (wait time.Duration, why string) {
+	for _, p := range members {
+		if p.FinalizeAfter > wait {
+			wait, why = p.FinalizeAfter, "the FinalizeAfter of "+p.Name
+		}
+		if Outdated(p.Announcement, to) && failedOlderWait > wait {
+			wait, why = failedOlderWait, p.Name+", which has an older build and is listed as failed"
+		}
+	}
+	return wait, why
+}
+
 // SortBlockers sorts by node name, in place.
 func SortBlockers(all []outcome.Blocker) []outcome.Blocker {
 	sort.Slice(all, func(i, j int) bool { return all[i].Node < all[j].Node })

@@ -16,6 +16,7 @@ type host struct{ e *Engine }
 func (h host) Replica() *voter.Voter               { return h.e.replica() }
 func (h host) Hash() [protocol.HashSize]byte       { return h.e.hash() }
 func (h host) Members() []config.Peer              { return h.e.members() }
+func (h host) FailedMembers() []config.Peer        { return h.e.failedMembers() }
 func (h host) VoterNames() []string                { return h.e.voterNames() }
 func (h host) Leaving() bool                       { return h.e.departure.active() }
 func (h host) Departed() bool                      { return h.e.Departed() }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
@@ -47,13 +48,31 @@ func (e *Engine) trackVersion(ctx context.Context) {
 
 // members returns this node and the living peers that belong to its cluster or may be about to.
 func (e *Engine) members() []config.Peer {
-	ours := e.client.Genesis()
-	all := slices.DeleteFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
-		return p.Dead || ours != 0 && p.Phase == config.PhaseFormed && p.Cluster != ours
-	})
+	all := slices.DeleteFunc(e.ownPeers(), func(p config.Peer) bool { return p.Dead })
 	self := config.Peer{Name: e.cfg.Name, Announcement: e.founder.Announcement()}
 	e.announceVersion(&self.Announcement)
 	return append(all, self)
+}
+
+// failedMembers returns the members that gossip lists as failed. They may only be cut off. One whose
+// address a live member has taken over has ended, and is left out.
+func (e *Engine) failedMembers() []config.Peer {
+	peers := e.ownPeers()
+	taken := map[netip.AddrPort]bool{e.cfg.Transport.Self().Addr: true}
+	for _, p := range peers {
+		if !p.Dead {
+			taken[p.Addr] = true
+		}
+	}
+	return slices.DeleteFunc(peers, func(p config.Peer) bool { return !p.Dead || taken[p.Addr] })
+}
+
+// ownPeers returns all peers except those of another cluster.
+func (e *Engine) ownPeers() []config.Peer {
+	ours := e.client.Genesis()
+	return slices.DeleteFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
+		return ours != 0 && p.Phase == config.PhaseFormed && p.Cluster != ours
+	})
 }
 
 // announceVersion fills in what gossip says about this node's build.
@@ -111,5 +130,9 @@ func (e *Engine) requireVersion(ctx context.Context, need int) error {
 	if err != nil || have >= need {
 		return err
 	}
-	return &outcome.VersionError{Need: need, Have: have, Blockers: config.Blockers(need, e.members(), e.knownSeats(), true)}
+	blockers := config.Blockers(need, e.members(), e.knownSeats(), true)
+	if len(blockers) == 0 {
+		blockers = config.FailedHolders(e.failedMembers())
+	}
+	return &outcome.VersionError{Need: need, Have: have, Blockers: blockers}
 }

@@ -20,6 +20,8 @@ type Host interface {
 	Hash() [protocol.HashSize]byte
 	// Members returns this node and the living peers that belong to its cluster or may be about to.
 	Members() []config.Peer
+	// FailedMembers returns the members that gossip lists as failed, and that may still be running.
+	FailedMembers() []config.Peer
 	// Leaving reports whether the node has begun to leave.
 	Leaving() bool
 	// Departed reports whether the node has finished leaving.

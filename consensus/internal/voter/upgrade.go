@@ -87,7 +87,7 @@ func (o *office) bootstrapping() bool {
 }
 
 // step raises the version to the highest that all members support, if no node has blocked that
-// version for long enough.
+// version for long enough. Failed members count too, because they may only be cut off.
 func (u *upgrader) step(ctx context.Context) {
 	v := u.voter
 	members := v.host.Members()
@@ -104,15 +104,16 @@ func (u *upgrader) step(ctx context.Context) {
 		u.clearSince = time.Now()
 	}
 	if !u.office.bootstrapping() {
-		// Raising the version cannot be undone, so the most cautious setting applies.
-		var wait time.Duration
-		for _, p := range members {
-			wait = max(wait, p.FinalizeAfter)
+		failed := v.host.FailedMembers()
+		if found := config.FailedHolders(failed); len(found) > 0 {
+			u.blocked(found)
+			return
 		}
+		wait, why := config.FinalizeWait(to, append(members, failed...))
 		if left := wait - time.Since(u.clearSince); left > 0 {
 			if u.isNews(wait.String()) {
 				v.cfg.Logger.Info("consensus: every node supports a higher cluster version; rollback is possible until it is finalized",
-					"cluster_version", v.versions.Cluster(), "build_level", to, "finalize_in", left.Round(time.Second))
+					"cluster_version", v.versions.Cluster(), "build_level", to, "finalize_in", left.Round(time.Second), "waits_for", why)
 			}
 			return
 		}

@@ -100,3 +100,17 @@ func TestFinalizeIsAdvisedOnlyWhereItWouldSucceed(t *testing.T) {
 	require.Contains(t, findingOf(t, e, "upgrade").Action, "Start or remove c first")
 	require.NotContains(t, findingOf(t, upgraded(version.Newest-1), "upgrade").Action, finalize)
 }
+
+func TestFailedMembersThatDelayFinalizingAreNamed(t *testing.T) {
+	t.Parallel()
+	for want, m := range map[string]Member{
+		"x is holding it": {Note: membership.Note{FinalizeAfter: -1}},
+		"x is listed as failed with an older build": {BuildLevel: 1},
+		"x is listed as failed with a longer":       {Note: membership.Note{FinalizeAfter: 1 << 50}},
+	} {
+		e := healthyExamination()
+		m.Name, m.State, m.Role = "x", membership.StateFailed, RoleClient
+		e.Members = append(e.Members, m)
+		require.Contains(t, e.finalizeDelays(version.Newest), want)
+	}
+}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"slices"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/version"
@@ -74,6 +75,28 @@ func (e *examination) checkVersions() {
 		} else if newest != version.Newest { // the command asks for its own build level
 			action = "Wait for FinalizeAfter, or install the clatter program of the nodes' build, which can finalize the upgrade."
 		}
-		e.report(Note, "upgrade", action, "All nodes support cluster version %d, but the cluster is at version %d.", newest, current)
+		e.report(Note, "upgrade", action, "All nodes support cluster version %d, but the cluster is at version %d.%s", newest, current, e.finalizeDelays(newest))
 	}
+}
+
+// finalizeDelays names the members that hold or delay the automatic rise to a version.
+func (e *examination) finalizeDelays(to int) (text string) {
+	var wait time.Duration
+	taken := map[string]bool{}
+	for _, m := range e.Members {
+		if m.Up() {
+			wait, taken[m.Addr] = max(wait, m.Note.FinalizeAfter), m.Addr != ""
+		}
+	}
+	absent := func(m Member) bool { return !m.Up() && !taken[m.Addr] }
+	if names := e.Names(func(m Member) bool { return (m.Up() || absent(m)) && m.Note.FinalizeAfter < 0 }); len(names) > 0 {
+		text += " " + namesAre(names) + " holding it with a manual FinalizeAfter."
+	}
+	if names := e.Names(func(m Member) bool { return absent(m) && m.BuildLevel != 0 && m.BuildLevel < to }); len(names) > 0 {
+		text += " " + namesAre(names) + " listed as failed with an older build, which finalizing locks out, so the leader waits at least an hour."
+	}
+	if names := e.Names(func(m Member) bool { return absent(m) && m.Note.FinalizeAfter > wait }); len(names) > 0 {
+		text += " " + namesAre(names) + " listed as failed with a longer FinalizeAfter, which still applies."
+	}
+	return text
 }
