@@ -116,8 +116,8 @@ func splitAddr(addr string) (host string, port uint16, err error) {
 }
 
 // advertised returns the address that peers dial. It is determined once, at start: gossip carries
-// addresses, not names.
-func (c *Config) advertised(ctx context.Context, conn net.PacketConn) (netip.AddrPort, error) {
+// addresses, not names. If the address is derived from a wildcard, derived is set to that choice.
+func (c *Config) advertised(ctx context.Context, conn net.PacketConn, derived *hostaddr.Choice) (netip.AddrPort, error) {
 	socket, socketErr := netip.ParseAddrPort(conn.LocalAddr().String())
 	host, port, _ := address.HostPort(c.Advertise) // empty, or checked before
 	port = cmp.Or(port, socket.Port())
@@ -136,11 +136,12 @@ func (c *Config) advertised(ctx context.Context, conn net.PacketConn) (netip.Add
 		ip, err := membership.LANAddr()
 		return netip.AddrPortFrom(ip, port), err
 	}
-	ip, err := hostaddr.Derive(ctx, c.Listen, c.Join, c.Discover != nil, port)
+	choice, err := hostaddr.Derive(ctx, c.Listen, c.Join, c.Discover != nil, port)
 	if err != nil {
 		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("Listen %s is a wildcard, and %v: set Advertise to the address that peers dial", display.Quote(c.Listen), err)}
 	}
-	addr := netip.AddrPortFrom(ip, port)
+	*derived = choice
+	addr := netip.AddrPortFrom(choice.Addr, port)
 	c.Logger.Info("Listen is a wildcard, so the advertised address was derived: set Advertise if peers must dial another one", "advertise", addr.String())
 	return addr, nil
 }

@@ -76,7 +76,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The machine of {{ $labels.instance }} no longer has the address that the node advertises.
-          description: Restart the node, after updating Listen and Advertise if they name the old address.
+          description: Check its network. If the address has changed permanently, restart the node, after updating Listen and Advertise if they name the old address.
 
       - alert: ClatterDataDirectoryLost
         expr: clatter_data_directory_lost == 1

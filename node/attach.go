@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/conffile"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -48,17 +49,17 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 		if err != nil {
 			return nil, nil, err
 		}
-		return c.openTransport(ctx, env, transport.Config{Name: w.Name, Boot: w.Boot}, secrets, &h.Files, true)
+		return c.openTransport(ctx, env, transport.Config{Name: w.Name, Boot: w.Boot}, secrets, &h.Files, new(hostaddr.Choice), true)
 	}
 }
 
 // openTransport opens the sockets of a checked configuration, and reloads its secret and certificate files
-// until stop closes the transport. wire has the fields that do not come from c.
-func (c *Config) openTransport(ctx context.Context, env seam.Env, wire transport.Config, secrets *secretfile.Set, files *conffile.Files, gateway bool) (t *transport.Transport, stop func() error, err error) {
+// until stop closes the transport. wire has the fields that do not come from c. See advertised for derived.
+func (c *Config) openTransport(ctx context.Context, env seam.Env, wire transport.Config, secrets *secretfile.Set, files *conffile.Files, derived *hostaddr.Choice, gateway bool) (t *transport.Transport, stop func() error, err error) {
 	if wire.Conn, wire.TCP, err = c.listen(ctx, env); err != nil {
 		return nil, nil, fmt.Errorf("listen on %s: %w", c.Listen, err)
 	}
-	if wire.Advertise, err = c.advertised(ctx, wire.Conn); err != nil {
+	if wire.Advertise, err = c.advertised(ctx, wire.Conn, derived); err != nil {
 		_ = wire.Conn.Close()
 		if wire.TCP.Listener != nil {
 			_ = wire.TCP.Listener.Close()

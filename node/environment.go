@@ -1,7 +1,7 @@
 package node
 
 import (
-	"net/netip"
+	"context"
 	"path/filepath"
 	"slices"
 	"time"
@@ -9,7 +9,9 @@ import (
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/datadir"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 )
 
 // SchedulingDelay says how long the goroutines of a node wait for a processor, because other
@@ -28,17 +30,22 @@ func (n *Node) schedulingDelay() *SchedulingDelay {
 // stretch returns the timeout of a step that an idle cluster finishes within limit.
 func (n *Node) stretch(limit time.Duration) time.Duration { return lag.Of(n.engine).Stretch(limit) }
 
-// watchEnvironment starts the checks that apply to this node.
-func (n *Node) watchEnvironment(cfg *Config, env seam.Env) {
-	var ip netip.Addr
-	if !n.departure.observer {
-		ip = n.wire.Self().Addr.Addr()
+// watchEnvironment starts the checks that apply to this node. addr may be nil.
+func (n *Node) watchEnvironment(cfg *Config, env seam.Env, addr *hostaddr.Watch) {
+	var checkAddr func(context.Context) error
+	if addr != nil && !n.departure.observer {
+		checkAddr = func(ctx context.Context) error { return addr.Check(ctx, n.hasRemotePeer) }
 	}
 	var checkDir func() error
 	if dir, err := filepath.Abs(cfg.Dir); err == nil && cfg.Dir != "" && env.FS == vfs.OS() {
 		checkDir = datadir.Checker(dir, n.hasLog)
 	}
-	n.environment.Start(cfg.Logger.With("node", n.name), n.wire, ip, checkDir)
+	n.environment.Start(cfg.Logger.With("node", n.name), n.wire, checkAddr, checkDir)
+}
+
+func (n *Node) hasRemotePeer() bool {
+	own := n.wire.Self().Addr.Addr()
+	return slices.ContainsFunc(n.members.Peers(), func(p membership.Peer) bool { return p.State == membership.StateAlive && p.Addr.Addr() != own })
 }
 
 func (n *Node) hasLog() bool {

@@ -52,9 +52,11 @@ func TestANodeNoticesThatItsAddressHasChanged(t *testing.T) {
 	netns.Run(t, func(t *testing.T) {
 		configureNetwork(t, "ip", "link")
 		synctest.Test(t, func(t *testing.T) {
+			configureNetwork(t, "ip", "address", "add", "203.0.113.1/32", "dev", "lo")
 			w := startWatched(t, t.TempDir())
 			configureNetwork(t, "ip", "address", "del", "192.0.2.1/32", "dev", "lo")
 			require.Equal(t, http.StatusOK, w.later("/livez/replica").Code, "the network is only down")
+			require.Contains(t, w.later("/report").Body.String(), "192.0.2.1 is missing from interface lo")
 			configureNetwork(t, "ip", "address", "add", "192.0.2.2/32", "dev", "lo")
 			for _, path := range []string{"/livez/replica", "/readyz", "/report"} {
 				require.Contains(t, w.later(path).Body.String(), "192.0.2.1 is no longer an address of this machine, which now has [192.0.2.2]")

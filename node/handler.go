@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/ingress"
+	"github.com/clatter-go/clatter/membership"
 )
 
 // probeTime is how long a probe waits for an answer: Kubernetes gives up after a second
@@ -29,12 +31,13 @@ const probeTime = 900 * time.Millisecond
 //	/livez/replica
 //	          as /livez, but 503 with the cause once this node's replica has stopped for good
 //	          ([Status].Err) or its address has changed, so that an orchestrator restarts the node.
+//	          A stopped replica does not count if restarts would leave the cluster empty.
 //	/readyz   200 while [Node.Ready] is nil within 0.9 s plus an allowance for scheduling delay,
 //	          else 503 with the reason. It is for services that cannot do anything without the
 //	          cluster: when the quorum is lost, none of them is ready.
 //	          A node is not ready either until the redundancy that it stands for is back,
 //	          though calls there work: a rolling update must not go on before it is.
-//	          Nor is one that has lost its address or its data directory.
+//	          Nor is one whose address has changed, or that has lost its data directory.
 //	/metrics  numbers in the text format of Prometheus 0.0.4; see below
 //	/report   [Report] as JSON, also without a quorum: then state is null or stale
 //	/events   [Node.Events] as server-sent events: event is the kind, data the member as JSON.
@@ -75,17 +78,26 @@ func (n *Node) live() error {
 func (n *Node) serveLive(w http.ResponseWriter, _ *http.Request) { answerProbe(w, n.live()) }
 
 func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
-	err := cmp.Or(n.live(), n.environment.Address.Err())
-	if stopped := n.engine.Err(); err == nil && stopped != nil {
+	err := cmp.Or(n.live(), n.environment.Replaced.Err())
+	if stopped := n.engine.Err(); err == nil && stopped != nil && n.stateSurvivesRestart() {
 		err = errors.New("the replica has stopped: " + redactQuoted(stopped.Error()))
 	}
 	answerProbe(w, err)
 }
 
+// stateSurvivesRestart reports whether a directory, a backup store or another node's replica has the
+// state. Without any, restarts would silently replace the stopped cluster with an empty one. One replica
+// is enough, because the cluster can re-form from it.
+func (n *Node) stateSurvivesRestart() bool {
+	return !n.memoryOnly || slices.ContainsFunc(n.members.Peers(), func(p membership.Peer) bool {
+		return p.State == membership.StateAlive && p.Note.Spoken && !p.Note.Sick
+	})
+}
+
 func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), n.stretch(probeTime))
 	defer cancel()
-	err := cmp.Or(n.environment.Address.Err(), n.environment.Dir.Err(), n.Ready(ctx))
+	err := cmp.Or(n.environment.Replaced.Err(), n.environment.Dir.Err(), n.Ready(ctx))
 	if err != nil && n.engine.Err() != nil {
 		err = errors.New(redactQuoted(err.Error()))
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/archive"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/datadir"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
@@ -79,6 +80,7 @@ type Node struct {
 	host      attach.Host
 
 	environment selfcheck.Monitor
+	memoryOnly  bool // the node has neither a data directory nor a backup store
 
 	closing atomic.Bool
 	closed  chan struct{}
@@ -124,6 +126,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: record, Version: n.clusterVersion, Audit: n.audit, Logger: cfg.Logger})
 	n.departure.init(cfg)
+	n.memoryOnly = cfg.Dir == "" && cfg.Backups.Store == nil
 	n.scrapes.turn = make(chan struct{}, 1)
 	if id.Fresh {
 		err = cfg.checkFounding()
@@ -159,9 +162,12 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		return err
 	}
 	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces}
-	if n.wire, n.closeWire, err = cfg.openTransport(ctx, env, wire, n.secrets, &n.host.Files, false); err != nil {
+	var advertised hostaddr.Choice
+	if n.wire, n.closeWire, err = cfg.openTransport(ctx, env, wire, n.secrets, &n.host.Files, &advertised, false); err != nil {
 		return err
 	}
+	advertised.Addr = n.wire.Self().Addr.Addr()
+	addrWatch := hostaddr.NewWatch(advertised)
 	n.watchForPolicy(nil)
 	if env.BuildLevel != 0 {
 		n.wire.SetVersions(version.First, env.BuildLevel)
@@ -200,7 +206,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	if n.rules != nil && n.rules.follow != nil {
 		n.rules.follow(n, &cfg)
 	}
-	n.watchEnvironment(&cfg, env)
+	n.watchEnvironment(&cfg, env, addrWatch)
 	return nil
 }
 

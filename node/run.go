@@ -20,8 +20,9 @@ import (
 
 const defaultLeaveTimeout = 25 * time.Second
 
-// ErrAddressChanged is returned by [Run] when the machine has another address in place of the advertised
-// one. Peers cannot reach the node until it is started again.
+// ErrAddressChanged is returned by [Run] when a new address of the machine has replaced the advertised
+// one. Peers cannot reach the node until it is started again. An address that is only missing, as in a
+// network outage, does not stop Run.
 var ErrAddressChanged = errors.New("the node's address has changed")
 
 // drainTime is the part of Config.LeaveTimeout for which Run waits before it calls Leave.
@@ -89,7 +90,7 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 			stop(consensus.ErrClosed)
 		case <-n.superseded().Done():
 			stop(fmt.Errorf("%w because %w", context.Canceled, ErrSuperseded))
-		case lost := <-n.environment.Address.Raised:
+		case lost := <-n.environment.Replaced.Raised:
 			g.errs = append(g.errs, fmt.Errorf("run node: %w: %w", ErrAddressChanged, lost))
 			stop(fmt.Errorf("%w because %w", context.Canceled, ErrAddressChanged))
 		case r := <-g.results:

@@ -33,8 +33,8 @@ func (e *examination) checkNodes() {
 			e.report(Warning, "not_ready", "Do not stop another node until it is ready. Its log has more.", "%s is not ready: %s.", v.name, WaitReason(v.NotReady))
 		}
 		if v.AddressLost != "" {
-			e.report(Error, "address_lost", "Restart it, after updating its Listen and Advertise if they name the old address.",
-				"The machine of %s no longer has the address that the node advertises, so other nodes cannot dial it.", v.name)
+			e.report(Error, "address_lost", "Check its network. If the address has changed permanently, restart it, after updating its Listen and Advertise if they name the old address.",
+				"The machine of %s no longer has the address that the node advertises, or reaches the cluster from a new one, so other nodes cannot dial it.", v.name)
 		}
 		if v.DirLost != "" {
 			e.report(Error, "directory_lost", "Run "+e.saveBackup()+" now. Then restart the affected nodes one at a time, each when the previous one is ready.",

@@ -28,15 +28,36 @@ func Heard(ips []netip.Addr, conn net.PacketConn) netip.Addr {
 	return ips[0] // that of a gateway in front of the node, perhaps
 }
 
+// Choice is an address to advertise. A configured address sets only Addr.
+type Choice struct {
+	Addr netip.Addr
+
+	basis basis
+	own   []assigned // at the time of the choice
+	again func(context.Context) (Choice, error)
+}
+
+// basis is the evidence that peers can dial an address, from the weakest to the strongest.
+type basis int
+
+const (
+	guessed basis = iota
+	defaultRoute
+	routeToSeeds
+	subnetOfSeeds
+	listedBySeeds
+)
+
 // Derive returns the address to advertise for a wildcard socket. discovers says that there are seeds beside join.
-func Derive(ctx context.Context, listen string, join []string, discovers bool, port uint16) (netip.Addr, error) {
-	own, err := Own()
+func Derive(ctx context.Context, listen string, join []string, discovers bool, port uint16) (Choice, error) {
+	seeds := membership.ResolveSeeds(ctx, join)
+	own, err := listAssigned()
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("the network interfaces cannot be listed: %w", err)
+		return Choice{}, fmt.Errorf("the network interfaces cannot be listed: %w", err)
 	}
-	listen, _, _ = address.HostPort(listen)
+	host, _, _ := address.HostPort(listen)
 	choice := addrChoice{
-		own: own, seeds: membership.ResolveSeeds(ctx, join), port: port, preferIPv6: listen == "::",
+		own: addrsOf(own), seeds: seeds, port: port, preferIPv6: host == "::",
 		sourceFor: Source, primary: membership.LANAddr,
 	}
 	elsewhere := func(seed string) bool {
@@ -47,15 +68,21 @@ func Derive(ctx context.Context, listen string, join []string, discovers bool, p
 		!slices.ContainsFunc(choice.seeds, func(seed netip.AddrPort) bool { return !seed.Addr().IsLoopback() })
 	choice.remote = !choice.oneMachine && (len(join) > 0 || discovers)
 	if ctx.Err() != nil {
-		return netip.Addr{}, context.Cause(ctx)
+		return Choice{}, context.Cause(ctx)
 	}
-	return choice.choose()
+	ip, err := choice.choose()
+	if err != nil {
+		return Choice{}, err
+	}
+	join = slices.Clone(join)
+	again := func(ctx context.Context) (Choice, error) { return Derive(ctx, listen, join, discovers, port) }
+	return Choice{Addr: ip, basis: choice.basisOf(ip, own), own: own, again: again}, nil
 }
 
 // addrChoice is what the advertised address of a wildcard socket is derived from.
 type addrChoice struct {
 	own        []netip.Addr     // of the interfaces that are up
-	seeds      []netip.AddrPort // as they resolve at start
+	seeds      []netip.AddrPort // as they resolve now
 	port       uint16           // that is advertised
 	preferIPv6 bool
 	// oneMachine says that all seeds are loopback. A name in Join that resolves to loopback does not
@@ -103,6 +130,25 @@ func (a addrChoice) choose() (netip.Addr, error) {
 	return netip.Addr{}, errors.New("this machine has no address that other machines can reach")
 }
 
+// basisOf returns the strongest evidence for ip.
+func (a addrChoice) basisOf(ip netip.Addr, own []assigned) basis {
+	best, i := guessed, indexOf(own, ip)
+	if primary, err := a.primary(); err == nil && primary == ip {
+		best = defaultRoute
+	}
+	for _, seed := range a.seeds {
+		if seed == netip.AddrPortFrom(ip, a.port) {
+			return listedBySeeds
+		}
+		if i >= 0 && own[i].Contains(seed.Addr()) {
+			best = subnetOfSeeds
+		} else if from, err := a.sourceFor(seed); err == nil && from == ip {
+			best = max(best, routeToSeeds)
+		}
+	}
+	return best
+}
+
 // preferred returns the distinct addresses of the preferred IP version, or else those of the other.
 func (a addrChoice) preferred(ips []netip.Addr) []netip.Addr {
 	ips = slices.Compact(slices.SortedFunc(slices.Values(ips), netip.Addr.Compare))
@@ -131,7 +177,26 @@ func Source(to netip.AddrPort) (netip.Addr, error) {
 }
 
 // Own returns the addresses of the interfaces that are up.
-func Own() (ips []netip.Addr, err error) {
+func Own() ([]netip.Addr, error) {
+	own, err := listAssigned()
+	return addrsOf(own), err
+}
+
+// assigned is an address of an interface that is up, with the length of its subnet.
+type assigned struct {
+	netip.Prefix
+	link    string
+	carrier bool
+}
+
+func addrsOf(own []assigned) (ips []netip.Addr) {
+	for _, a := range own {
+		ips = append(ips, a.Addr().Unmap())
+	}
+	return ips
+}
+
+func listAssigned() (own []assigned, err error) {
 	all, err := net.Interfaces()
 	if err != nil {
 		return nil, err
@@ -146,11 +211,11 @@ func Own() (ips []netip.Addr, err error) {
 		}
 		for _, a := range addrs {
 			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-				ips = append(ips, prefix.Addr().Unmap())
+				own = append(own, assigned{Prefix: prefix, link: i.Name, carrier: i.Flags&net.FlagRunning != 0})
 			}
 		}
 	}
-	return ips, nil
+	return own, nil
 }
 
 // Wildcard reports whether a host means all addresses of a machine: "", 0.0.0.0 or ::.
@@ -163,18 +228,4 @@ func Wildcard(host string) bool {
 func Loopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
-}
-
-// CheckOwn reports that the machine has other addresses in place of ip. With none at all the network
-// is down, and a restart would not help.
-func CheckOwn(ip netip.Addr) error {
-	own, _ := Own() // none after an error
-	if slices.Contains(own, ip) {
-		return nil
-	}
-	if own = slices.DeleteFunc(own, func(a netip.Addr) bool { return !a.IsGlobalUnicast() || a.Is4() != ip.Is4() }); len(own) == 0 {
-		return nil
-	}
-	return fmt.Errorf("the advertised address %v is no longer an address of this machine, which now has %v: "+
-		"restart the node, after updating Listen and Advertise if they name the old address", ip, own[:min(len(own), 4)])
 }

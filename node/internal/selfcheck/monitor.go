@@ -4,9 +4,8 @@ package selfcheck
 
 import (
 	"context"
+	"errors"
 	"log/slog"
-	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +20,9 @@ const checkEvery = 2 * time.Second
 
 // Monitor holds the faults that no operation reports, because open sockets and files keep working.
 type Monitor struct {
-	Address, Dir Fault
+	Address  Fault // the advertised address is missing or has been replaced
+	Replaced Fault // it has been replaced, so only a restart helps
+	Dir      Fault
 
 	mu      sync.Mutex
 	longest [time.Minute / delayEvery]time.Duration // the longest delay of each of the last readings
@@ -33,6 +34,7 @@ type Monitor struct {
 // Fault is the result of a periodic check.
 type Fault struct {
 	found  atomic.Pointer[error]
+	failed bool       // the last check has found a fault
 	Raised chan error // gets a new fault if it has room; may be nil
 }
 
@@ -52,39 +54,55 @@ func (f *Fault) Text() string {
 	return ""
 }
 
-// watch runs check until ctx ends. It reports a fault that two checks in a row have found.
+// record takes the result of a check. A fault is raised when two checks in a row have found it.
+func (f *Fault) record(err error) (raised, cleared bool) {
+	cleared = err == nil && f.found.Swap(nil) != nil
+	raised = err != nil && f.failed && f.found.Swap(&err) == nil
+	f.failed = err != nil
+	if raised {
+		select {
+		case f.Raised <- err:
+		default:
+		}
+	}
+	return raised, cleared
+}
+
+// watch runs check until ctx ends, and logs each change.
 func (f *Fault) watch(ctx context.Context, log *slog.Logger, what string, check func() error) {
-	for failed := false; ; {
-		if !wait.Sleep(ctx, checkEvery) {
-			return
-		}
+	for wait.Sleep(ctx, checkEvery) {
 		err := check()
-		if err == nil && f.found.Swap(nil) != nil {
-			log.Info("the node has its " + what + " again")
-		} else if err != nil && failed && f.found.Swap(&err) == nil {
+		if raised, cleared := f.record(err); raised {
 			log.Error("the node has lost its "+what, "err", err)
-			select {
-			case f.Raised <- err:
-			default:
-			}
+		} else if cleared {
+			log.Info("the node has its " + what + " again")
 		}
-		failed = err != nil
 	}
 }
 
-// Start starts the checks that apply. ip is the advertised address, or zero. checkDir may be nil.
-func (m *Monitor) Start(log *slog.Logger, wire *transport.Transport, ip netip.Addr, checkDir func() error) {
+// Start starts the checks. checkAddr and checkDir may be nil.
+func (m *Monitor) Start(log *slog.Logger, wire *transport.Transport, checkAddr func(context.Context) error, checkDir func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	m.cancel, m.Address.Raised = cancel, make(chan error, 1)
+	m.cancel, m.Replaced.Raised = cancel, make(chan error, 1)
 	m.checking.Go(func() { m.watchDelay(ctx, log, wire) })
-	if ip.IsValid() && !ip.IsLoopback() {
-		if own, _ := hostaddr.Own(); slices.Contains(own, ip) { // otherwise it is forwarded to this machine
-			m.checking.Go(func() { m.Address.watch(ctx, log, "address", func() error { return hostaddr.CheckOwn(ip) }) })
-		}
+	if checkAddr != nil {
+		m.checking.Go(func() { m.watchAddress(ctx, log, checkAddr) })
 	}
 	if checkDir != nil {
 		m.checking.Go(func() { m.Dir.watch(ctx, log, "data directory", checkDir) })
 	}
+}
+
+func (m *Monitor) watchAddress(ctx context.Context, log *slog.Logger, check func(context.Context) error) {
+	m.Address.watch(ctx, log, "address", func() error {
+		err := check(ctx)
+		if !errors.As(err, new(*hostaddr.ReplacedError)) {
+			m.Replaced.record(nil)
+		} else if raised, _ := m.Replaced.record(err); raised {
+			log.Error("the node's address has changed", "err", err)
+		}
+		return err
+	})
 }
 
 // Close stops the checks, if they were started.
