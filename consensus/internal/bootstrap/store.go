@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
+	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -32,6 +33,8 @@ type Store struct {
 	FS   vfs.FS
 	dir  string
 	lock io.Closer
+
+	provisional bool // Resume has returned an identity that is not saved yet
 }
 
 const identityFile = "identity"
@@ -54,12 +57,12 @@ func OpenStore(fsys vfs.FS, dir string) (*Store, error) {
 func (s *Store) Close() error { return s.lock.Close() }
 
 // Load reads the identity, or makes one for an empty directory. A new one is first written with the
-// first promise.
+// first promise. It refuses a log without an identity, because a new node would overwrite that log.
 func (s *Store) Load() (Identity, error) {
 	name := filepath.Join(s.dir, identityFile)
 	b, err := vfs.ReadFile(s.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return s.fresh(), nil
+		return s.fresh(), s.checkNoLog(name)
 	}
 	if err != nil {
 		return Identity{}, fmt.Errorf("read %s: %w", name, err)
@@ -76,6 +79,18 @@ func (s *Store) Load() (Identity, error) {
 		return Identity{}, &outcome.DamagedError{File: name, Reason: err.Error()}
 	}
 	return id, nil
+}
+
+// checkNoLog returns an error if the directory has log files. No crash leaves them without the identity
+// file, because that is written first.
+func (s *Store) checkNoLog(identity string) error {
+	found, err := wal.HasFiles(s.FS, s.LogDir())
+	if err != nil || !found {
+		return err
+	}
+	return outcome.NewDamagedError(identity, 0, "the file is missing", fmt.Errorf(
+		"%s is missing, although %s holds a log: finish copying or mounting the directory; "+
+			"if the file is lost and the other voters have a quorum, move the data directory aside and start with an empty one", identity, s.LogDir()))
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -103,14 +118,15 @@ func (s *Store) save(id Identity) error {
 	if err := vfs.WriteFile(s.FS, filepath.Join(s.dir, identityFile), append(b, body...)); err != nil {
 		return fmt.Errorf("save the identity in %s: %w", s.dir, err)
 	}
+	s.provisional = false
 	return nil
 }
 
 // LogDir returns the directory of the Raft log.
 func (s *Store) LogDir() string { return filepath.Join(s.dir, "raft") }
 
-// DropLog removes the log of a Raft ID that is retired or has never sent a message. What a crash
-// leaves of it does not open under the new ID, and is removed when that creates its own log.
+// DropLog removes all log files. It is for a log in memory; one on disk is kept until it has been
+// replaced (see wal.DropRetired).
 func (s *Store) DropLog() error {
 	dir := s.LogDir()
 	names, err := s.FS.List(dir)
@@ -131,6 +147,9 @@ func (s *Store) DropLog() error {
 // Resume returns the identity with which the node starts. A voter whose log is gone could vote twice
 // in a term, so it gets a new Raft ID in the same cluster, without a vote (protocol 14). hasLog
 // reports whether a directory holds a log.
+//
+// The log may only be late, so the stored identity stays until a leader invites the new ID; see
+// [Bootstrapper.SaveIdentity].
 func (s *Store) Resume(log *slog.Logger, hasLog func(vfs.FS, string) (bool, error)) (Identity, error) {
 	id, err := s.Load()
 	if err != nil || !id.Started {
@@ -139,8 +158,9 @@ func (s *Store) Resume(log *slog.Logger, hasLog func(vfs.FS, string) (bool, erro
 	if has, err := hasLog(s.FS, s.LogDir()); has || err != nil {
 		return id, err
 	}
-	log.Warn("consensus: the log is gone: this node comes back under a new raft id and without a vote", "dir", s.dir)
+	log.Warn("consensus: the log is gone, so this node starts under a new Raft ID and without a vote; if the log still exists, stop the node and put it back", "dir", s.dir)
 	fresh := s.fresh()
 	fresh.State.Decided = id.State.Decided
-	return fresh, s.save(fresh)
+	s.provisional = true
+	return fresh, nil
 }

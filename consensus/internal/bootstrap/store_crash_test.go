@@ -132,6 +132,7 @@ func TestPowerLostAtAnyOperationForgetsNoPromiseAndNoStart(t *testing.T) {
 			require.NotEqual(t, said.id, id.RaftID, "%s: it would vote again in term %d", msg, said.term)
 			require.NotNil(t, id.State.Decided, "it belongs to its cluster still")
 			require.False(t, id.Started)
+			require.NoError(t, f.SaveIdentity())
 			disk.Crash()
 			again, err := reborn(disk)
 			require.NoError(t, err, msg)

@@ -220,7 +220,10 @@ func (e *Engine) enterAs(invited uint64) error {
 	if err != nil || done || g == nil || !g.Has(id.RaftID) && !id.Started && id.RaftID != invited {
 		return err
 	}
-	v, err := e.server.Open(e.store, g, id) // reads the whole log: not under e.mu
+	var v *voter.Voter
+	if err = e.founder.SaveIdentity(); err == nil {
+		v, err = e.server.Open(e.store, g, id) // reads the whole log: not under e.mu
+	}
 	if err == nil {
 		// On disk before the first message can leave: from now on this id is dead
 		// without its log (protocol 14).

@@ -120,6 +120,7 @@ func (e *Engine) mind(ctx context.Context) {
 	defer ticker.Stop()
 	asked := 0
 	var strangers []string
+	var retired retiredLog
 	for turn := 0; ; turn++ {
 		select {
 		case <-ctx.Done():
@@ -130,8 +131,14 @@ func (e *Engine) mind(ctx context.Context) {
 		if e.blocked.ended() {
 			e.cfg.Logger.Info("consensus: storage is no longer blocked")
 		}
+		e.dropRetiredLog(&retired)
 		v, id := e.replica(), e.founder.Identity().RaftID
 		lost := v != nil && v.MemberStatus(id) == voter.MemberRemoved
+		if lost && e.cfg.Dir != "" && !e.driver.Linked() {
+			// Until another node answers, only this replica knows which voters the node waits for.
+			e.told.Store(v.Members())
+			lost = false
+		}
 		// A replica asks after a second without a leader. There may be none, or it may have been removed.
 		if v == nil && turn%askGroup == 0 || v != nil && !v.HeardLeader() && v.Leader() == nil {
 			asked++
@@ -166,8 +173,8 @@ func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
 }
 
 // retire gives the directory a new Raft ID after its ID was removed, and ends the replica v, if there
-// is one. The new ID is on disk before the old log goes: a crash in between leaves a log that is not
-// of this ID, and is dropped when the next one is made. A replica that has failed keeps its log.
+// is one. A log on disk may be the last copy, so it stays until dropRetiredLog finds it replaced.
+// A replica that has failed keeps its ID.
 func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
 	e.entry <- struct{}{}
 	defer func() { <-e.entry }()
@@ -181,7 +188,7 @@ func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
 	e.mu.Unlock()
 	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", e.founder.Identity().RaftID)
 	if v != nil {
-		// No more than a warning, because the log goes in any case.
+		// No more than a warning, because the log is never written again.
 		if err := v.Stop(); err != nil {
 			e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)
 		}
@@ -190,8 +197,10 @@ func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
 	if err := e.outlast(ctx, "the new identity", e.founder.Renew); err != nil || ctx.Err() != nil {
 		return err
 	}
-	if err := e.outlast(ctx, "the removal of the old log", e.store.DropLog); err != nil {
-		return err
+	if e.cfg.Dir == "" {
+		if err := e.store.DropLog(); err != nil {
+			return err
+		}
 	}
 	// live then tells gossip of the new id, by which the leader finds a newcomer.
 	e.wake()

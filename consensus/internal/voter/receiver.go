@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -111,6 +112,9 @@ func (srv *Server) serveBulk(ctx context.Context, from transport.Peer, st *trans
 	case err == nil:
 		done = 1
 	case ctx.Err() == nil && v.ctx.Err() == nil:
+		if vfs.IsFull(err) {
+			srv.host.StorageWaits("the leader's snapshot", err)
+		}
 		srv.cfg.Logger.Warn("consensus: a snapshot was not received", "peer", from.Name, "index", offer.Meta.GetIndex(), "err", err)
 	}
 	part(st, wire.AppendFrame(nil, protocol.FrameDone, binary.AppendUvarint(nil, done)))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -42,6 +43,8 @@ type LeftOut struct {
 // so. Nobody else may have the directory. It is opened as by a start: what the last write left
 // half done is cut off, and nothing else is changed.
 //
+// The log of an earlier Raft ID of the directory is used if it goes further than the current one.
+//
 // If an entry makes the state machine panic, the state is that before the entry.
 func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (_ *Salvaged, err error) {
 	defer machine.Contain("recovery", &err)
@@ -55,17 +58,49 @@ func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (_ 
 		return nil, err
 	}
 	g := id.State.Decided
-	if g == nil || !id.Started {
-		return nil, fmt.Errorf("%s has no replica: only voters and standbys have one", dir)
+	noReplica := fmt.Errorf("%s has no replica: only voters and standbys have one", dir)
+	if g == nil {
+		return nil, noReplica
 	}
-	l, err := wal.Open(wal.Options{FS: s.FS, Dir: s.LogDir(), Cluster: g.Hash(), RaftID: id.RaftID, Logger: log})
+	opts := wal.Options{FS: s.FS, Dir: s.LogDir(), Cluster: g.Hash(), RaftID: id.RaftID, Logger: log}
+	var best *Salvaged
+	if id.Started {
+		// A log that has caught up is newer than any retired one, which may be partly deleted.
+		var caughtUp bool
+		if best, caughtUp, err = salvageLog(ctx, opts, g); err != nil || caughtUp {
+			return best, err
+		}
+	}
+	retired, err := wal.Retired(opts)
 	if err != nil {
-		return nil, AsDamaged(err)
+		return nil, err
+	}
+	for _, opts := range retired {
+		old, _, err := salvageLog(ctx, opts, g)
+		if err != nil {
+			return nil, err
+		}
+		if best == nil || old != nil && (old.Term > best.Term || old.Term == best.Term && old.Index > best.Index) {
+			best = old
+		}
+	}
+	if best == nil {
+		return nil, noReplica
+	}
+	return best, nil
+}
+
+// salvageLog replays one log, and returns nil if that is still empty.
+// caughtUp says that its Raft ID is a member at its end.
+func salvageLog(ctx context.Context, opts wal.Options, g *founding.Genesis) (_ *Salvaged, caughtUp bool, _ error) {
+	l, err := wal.Open(opts)
+	if err != nil {
+		return nil, false, AsDamaged(err)
 	}
 	defer l.Close()
 	last, err := l.LastIndex()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	var leftOut *LeftOut
 	m, err := replay(ctx, l, g, last)
@@ -75,13 +110,17 @@ func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (_ 
 		}
 	}
 	if err != nil {
-		return nil, AsDamaged(err)
+		return nil, false, AsDamaged(err)
+	}
+	if m.Applied() == 0 {
+		return nil, false, nil
 	}
 	term, err := l.Term(m.Applied())
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return &Salvaged{Copy: protocol.Copy{Index: m.Applied(), Rev: m.Rev(), State: m.Encode()}, Term: term, Cluster: g.Cluster, LeftOut: leftOut}, nil
+	caughtUp = slices.ContainsFunc(m.Seats(), func(s command.Seat) bool { return s.ID == opts.RaftID })
+	return &Salvaged{Copy: protocol.Copy{Index: m.Applied(), Rev: m.Rev(), State: m.Encode()}, Term: term, Cluster: g.Cluster, LeftOut: leftOut}, caughtUp, nil
 }
 
 // replay applies a log up to the index last, without asking whether it is committed.

@@ -120,7 +120,7 @@ func TestAShortageAtEachFileOperationIsWaitedOut(t *testing.T) {
 				c.Net.Rejoin(away.Addr)
 				away.Start()
 				requireHealthy(t, c)
-				sites.requireFailedIn(t, "(*Bootstrapper).learn", "MarkStarted", "Renew", "DropLog", "answerInvite", "wal.Create", "wal.Open",
+				sites.requireFailedIn(t, "(*Bootstrapper).learn", "MarkStarted", "Renew", "DropRetired", "answerInvite", "wal.Create", "wal.Open",
 					"(*Log).roll", "SaveSnapshot", "Compact", "(*carrier).carry", "Receive", "Finish", "Install", "(*Voter).swap")
 
 				for _, n := range c.Nodes {

@@ -213,8 +213,8 @@ func (v *Voter) retrySnapshot(ctx context.Context, began time.Time, cause error)
 	}
 }
 
-// openLog opens the log and restores the machine from the newest snapshot. A log
-// that never spoke is made anew: its predecessor may be cut short.
+// openLog opens the log and restores the machine from the newest snapshot. Only a Raft ID that has never
+// sent a message may get a new log (protocol 14).
 func (v *Voter) openLog(s *bootstrap.Store, id bootstrap.Identity, first *raftpb.ConfState) error {
 	opts := wal.Options{
 		FS: vfs.Retrying(s.FS, v.awaitResources), Dir: s.LogDir(), Cluster: v.hash, RaftID: v.id,
@@ -222,11 +222,12 @@ func (v *Voter) openLog(s *bootstrap.Store, id bootstrap.Identity, first *raftpb
 	}
 	// The log is let go by whole segments, so they are small beside what is to be kept.
 	opts.SegmentBytes = min(8<<20, max(64<<10, config.RetentionOf(v.cfg).Keep/16))
-	log, err := wal.Open(opts)
-	if err != nil && !id.Started {
-		if err := s.DropLog(); err != nil {
-			return err
-		}
+	open := wal.Open
+	if !id.Started {
+		open = wal.OpenUnused
+	}
+	log, err := open(opts)
+	if errors.Is(err, wal.ErrNotFound) && !id.Started {
 		log, err = wal.Create(opts, first)
 	}
 	if err != nil {

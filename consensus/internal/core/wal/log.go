@@ -34,6 +34,8 @@ type Options struct {
 	// slow from one that hangs; the time since the last call does. Default none.
 	Progress func()
 	Logger   *slog.Logger // default none; a torn last frame is worth one line
+
+	suffix string // of all file names; see retiredSuffix
 }
 
 const (
@@ -72,7 +74,7 @@ func (o *Options) complete() error {
 	return nil
 }
 
-func (o *Options) path(name string) string { return filepath.Join(o.Dir, name) }
+func (o *Options) path(name string) string { return filepath.Join(o.Dir, name+o.suffix) }
 
 // Log is the raft log of one replica. It is a raft.Storage.
 type Log struct {

@@ -118,8 +118,8 @@ func Open(opts Options) (*Log, error) {
 //
 // All else is damage.
 func (l *Log) load() error {
-	names, err := l.opts.FS.List(l.opts.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := l.opts.list()
+	if err != nil {
 		return err
 	}
 	var logs []string // List sorts, and the numbers have one width
