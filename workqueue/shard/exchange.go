@@ -39,17 +39,27 @@ type exchange struct {
 	missing          int64 // the bytes that an evident response still lacks
 	broken           bool  // an operation was refused or cut off
 	hijacked, done   bool
+
+	// These tell a drain how long to wait, and are also guarded by mu.
+	lastOp    time.Time // when the latest operation began
+	streaming time.Time // when a response of unknown length was first flushed
+	events    bool      // the response consists of server-sent events
 }
 
-// serveExchange calls next, and then release, after which nothing holds up the shard.
-func serveExchange(c *call, w http.ResponseWriter, r *http.Request, next http.Handler, release func()) {
-	x := &exchange{w: w, call: c, deadlines: hasDeadlines(w)}
+// serve calls next for a request that x.call has admitted. Once next has returned, nothing holds up the shard.
+func (x *exchange) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	c := x.call
+	x.w, x.deadlines = w, hasDeadlines(w)
+	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), shardKey{}, c.shard))
+	defer cancel(nil)
+	defer context.AfterFunc(c.ctx, func() { cancel(context.Cause(c.ctx)) })()
+	r = r.WithContext(ctx)
 	if r.Body != nil && r.Body != http.NoBody {
 		r.Body = &exchangeBody{x, r.Body}
 	}
 	interrupted := func() bool {
 		defer x.writes.Wait()
-		defer release()
+		defer c.release(x)
 		defer x.finish()
 		defer context.AfterFunc(c.cutOff, x.cut)()
 		next.ServeHTTP(x, r)
@@ -143,6 +153,7 @@ func (x *exchange) begin(status int) bool {
 	defer x.mu.Unlock()
 	if !x.begun && !x.broken && x.call.cutOff.Err() == nil {
 		x.missing, x.evident = owed(status, x.w.Header())
+		x.events = isEventStream(x.w.Header())
 		x.begun = x.evident || x.call.ctx.Err() == nil
 	}
 	x.broken = x.broken || !x.begun
@@ -153,6 +164,7 @@ func (x *exchange) begin(status int) bool {
 func (x *exchange) do(count *int, running *sync.WaitGroup, op func() (int, error)) (int, error) {
 	x.mu.Lock()
 	*count++
+	x.lastOp = time.Now()
 	x.mu.Unlock()
 	defer func() {
 		x.mu.Lock()
@@ -226,6 +238,7 @@ func (x *exchange) Flush() { _ = x.FlushError() } // a later write fails too
 
 func (x *exchange) FlushError() error {
 	_, err := x.write(http.StatusOK, func() (int, error) { return 0, http.NewResponseController(x.w).Flush() })
+	x.noteFlush()
 	return err
 }
 

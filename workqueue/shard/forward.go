@@ -119,7 +119,12 @@ type forwardedBody struct {
 	pending atomic.Bool
 }
 
+// Read does not touch the body after its end. The transport reads once more after the last byte, when the
+// server may have closed the body, and an error would make it drop the owner's response.
 func (b *forwardedBody) Read(p []byte) (int, error) {
+	if !b.pending.Load() {
+		return 0, io.EOF
+	}
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
 		b.pending.Store(false)

@@ -3,8 +3,10 @@ package shard
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -21,10 +23,15 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 // and the next owner waits for the request. Use the Group on which Run is called. Other nodes forward
 // the request to the owner's Config.Addr, where the same route must be served. key must not consume the body.
 //
-// A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner.
+// A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner,
+// or up to 35 s while earlier requests are finishing.
 // The status is 400 for an empty key, 404 if the cluster has no such shard, 503 if no owner has handled the request,
 // and 502 if forwarding failed or the request was interrupted, in which case the owner may have handled it.
 // A forwarded request is cancelled 5 s after its node has left the group or lost its lease.
+//
+// A hand-over gives running requests up to 30 s before it ends the function's context, or less if the node's
+// Leave runs out of time. It waits only 4 s for one read or write and for a flushed response of unknown
+// length, and 1 s for a hijacked connection and for server-sent events.
 //
 // A request is interrupted if the function's context ends before next has returned. 250 ms later its reads
 // and writes fail, and a hijacked connection is closed. Its response is delivered only if the status is 204
@@ -77,16 +84,28 @@ func unavailable(w http.ResponseWriter) {
 	http.Error(w, "the owner of the shard is unavailable", http.StatusServiceUnavailable)
 }
 
-// destination is a function on this node that has admitted a request, or another node.
+// destination is the exchange that a function on this node has admitted, or another node.
 type destination struct {
-	local  *call
+	local  *exchange
 	remote *url.URL
 	node   string
 	joined kv.Rev // tells the node from a later one of that name
 	rev    kv.Rev
 }
 
+// route finds the destination of a request. It keeps trying while an earlier owner may be draining the shard.
 func (h *router) route(r *http.Request, key string) (destination, error) {
+	for began := time.Now(); ; {
+		draining := false
+		to, err := h.awaitOwner(r, key, func(s *state) { draining = draining || s.isDraining() })
+		if !draining || !errors.Is(err, ErrNoOwner) || time.Since(began) >= requestWait+ownerWait {
+			return to, err
+		}
+	}
+}
+
+// awaitOwner looks for the destination until the group's patience ends. It calls waiting with each view that has none.
+func (h *router) awaitOwner(r *http.Request, key string, waiting func(*state)) (destination, error) {
 	g, mark := h.group, r.Header.Get(forwardedHeader)
 	routedAt, _ := strconv.ParseUint(mark, 10, 64)
 	ctx, cancel := context.WithTimeoutCause(r.Context(), g.patience(), ErrNoOwner)
@@ -97,8 +116,10 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 		var started <-chan struct{}
 		if w := g.worker.Load(); w != nil {
 			started = w.started.next()
-			if c := w.callOf(shard); c != nil && c.shard.Owns(key) && c.admit() {
-				return destination{local: c}, nil
+			if c := w.callOf(shard); c != nil && c.shard.Owns(key) {
+				if x := c.admit(); x != nil {
+					return destination{local: x}, nil
+				}
 			}
 		}
 		switch owner, err := g.ownerIn(s, shard); {
@@ -116,6 +137,7 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 			remote, err := parseAddr(owner.Addr)
 			return destination{remote: remote, node: owner.Node, joined: s.members[owner.Node].joined, rev: max(s.specRev, s.pages[pageOf(shard)].rev)}, err
 		}
+		waiting(s)
 		select {
 		case <-s.replaced:
 		case <-started:
@@ -143,48 +165,56 @@ type call struct {
 
 	mu       sync.Mutex
 	closed   bool
-	requests int
+	requests map[*exchange]struct{}
 }
 
 func newCall(ctx context.Context, s *Shard) *call {
 	cutOff, cut := context.WithCancel(context.Background())
 	context.AfterFunc(ctx, func() { time.AfterFunc(interruptWait, cut) })
-	return &call{ctx: ctx, cutOff: cutOff, shard: s, idle: make(chan struct{})}
+	return &call{ctx: ctx, cutOff: cutOff, shard: s, idle: make(chan struct{}), requests: map[*exchange]struct{}{}}
 }
 
-// admit reports whether a request may be served. If so, serve must follow.
-func (c *call) admit() bool {
+// admit returns nil if no request may be served. Otherwise [exchange.serve] must follow.
+func (c *call) admit() *exchange {
 	if c.ctx.Err() != nil || !c.shard.hold.Valid() {
-		return false
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.closed {
-		c.requests++
+	if c.closed {
+		return nil
 	}
-	return !c.closed
+	x := &exchange{call: c}
+	c.requests[x] = struct{}{}
+	return x
 }
 
-func (c *call) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
-	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), shardKey{}, c.shard))
-	defer cancel(nil)
-	defer context.AfterFunc(c.ctx, func() { cancel(context.Cause(c.ctx)) })()
-	serveExchange(c, w, r.WithContext(ctx), next, c.release)
-}
-
-func (c *call) release() {
+func (c *call) release(x *exchange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.requests--; c.closed && c.requests == 0 {
+	if delete(c.requests, x); c.closed && len(c.requests) == 0 {
 		close(c.idle)
 	}
+}
+
+func (c *call) hasRequest(matches func(*exchange) bool) bool {
+	c.mu.Lock()
+	all := slices.Collect(maps.Keys(c.requests))
+	c.mu.Unlock()
+	return slices.ContainsFunc(all, matches)
+}
+
+func (c *call) isClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closed
 }
 
 // close admits no more requests, and returns c.idle.
 func (c *call) close() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.closed && c.requests == 0 {
+	if !c.closed && len(c.requests) == 0 {
 		close(c.idle)
 	}
 	c.closed = true

@@ -63,7 +63,7 @@ func TestStalledClientsDoNotHoldUpAMove(t *testing.T) {
 		}
 		pass(100 * time.Millisecond)
 		require.NoError(f, f.groups[0].Move(f.Context(), "0", "n1"))
-		pass(2 * time.Second)
+		pass(4500 * time.Millisecond)
 		f.requireCounts(0, 1)
 	})
 }
@@ -107,7 +107,7 @@ func TestAnInterruptedRequestIsAnsweredWholeOrFailsVisibly(t *testing.T) {
 		}
 		pass(100 * time.Millisecond)
 		require.NoError(f, f.groups[0].Move(f.Context(), "0", "n1"))
-		pass(4 * time.Second)
+		pass(33 * time.Second)
 		require.Len(f, done, len(want))
 	})
 }

@@ -26,7 +26,7 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 	var stored []byte
 	for stopping := w.active.Done(); ctx.Err() == nil; {
 		s, troubled := w.view(), w.troubled.next()
-		m.Leaving = w.active.Err() != nil
+		m.Leaving, m.Draining = w.active.Err() != nil, w.draining.Load() > 0
 		m.Troubles, m.Overdue = w.worstTroubles()
 		if record := encode(m); !bytes.Equal(record, stored) || s.members[w.host.Name()] == nil && s.err == nil {
 			rev, err := w.store.Put(ctx, memberDir+w.host.Name(), record, kv.Ephemeral(sess))

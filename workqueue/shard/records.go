@@ -51,6 +51,7 @@ type member struct {
 	Leaving  bool               `json:"leaving,omitempty"`
 	Troubles map[string]trouble `json:"troubles,omitempty"` // by shard
 	Overdue  []string           `json:"overdue,omitempty"`  // the shard of each function that has outlived its lock
+	Draining bool               `json:"draining,omitempty"` // running requests delay a hand-over, so new ones should wait longer
 
 	joined kv.Rev
 }

@@ -27,8 +27,7 @@ const (
 
 	// linger is how long an owner goes on after a move was planned. In that time the next owner
 	// queues for the lock, and requests that were routed by the old plan arrive.
-	linger      = 50 * time.Millisecond
-	requestWait = time.Second // for requests to finish before a move interrupts them
+	linger = 50 * time.Millisecond
 )
 
 // runner locks one shard and runs its function, until the shard is assigned elsewhere or the term ends.
@@ -47,7 +46,7 @@ type runner struct {
 	streak int  // failures in a row, including those of earlier owners
 	placed bool // it has a place in worker.capacity
 
-	// Only reconcile uses these.
+	// worker.mu guards these.
 	assignee     string
 	stopYielding context.CancelFunc
 }
@@ -138,7 +137,7 @@ func (r *runner) freePlace() {
 
 // invoke calls the function once, and returns when it and the requests that it admitted have returned.
 func (r *runner) invoke(ctx context.Context, s *Shard) error {
-	ctx, cancel := context.WithCancel(context.WithValue(ctx, shardKey{}, s))
+	ctx, cancel := r.callContext(ctx, s)
 	defer cancel()
 	c := newCall(ctx, s)
 	result := make(chan error, 1)
@@ -180,8 +179,8 @@ func (r *runner) assign(node string) {
 	}
 }
 
-// yield stops the runner once the next owner waits for the lock. The release then grants it in the
-// same log entry, and a node that is dead or refused interrupts nothing.
+// yield drains and stops the runner once the next owner waits for the lock. The release then grants it in
+// the same log entry, and a node that is dead or refused interrupts nothing.
 func (r *runner) yield(ctx context.Context, to string) {
 	retry := wait.Backoff{First: linger, Max: time.Second}
 	for to != "" && r.call.Load() != nil {
@@ -196,9 +195,7 @@ func (r *runner) yield(ctx context.Context, to string) {
 		}
 	}
 	if c := r.call.Load(); c != nil {
-		ctx, cancel := context.WithTimeout(r.ctx, requestWait)
-		defer cancel()
-		await(ctx, c.close())
+		r.drain(c)
 	}
 	r.cancel(ErrMoved)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -18,7 +19,7 @@ import (
 
 const (
 	retryPause = 500 * time.Millisecond
-	leaveWait  = 500 * time.Millisecond // for successors, before a node that stops ends its functions
+	leaveWait  = 500 * time.Millisecond // for successors, before a node that stops drains its shards regardless
 	closeWait  = 2 * time.Second        // for the cluster to close the session
 )
 
@@ -49,8 +50,9 @@ func (g *Group) runningGroups() (n int) {
 // each within a minute of its start, another node tries the shard.
 //
 // Run goes on through lost leases, a lost quorum, a full cluster and a restore. When ctx ends it hands
-// the shards over, which ends the functions' contexts within half a second, and returns nil once all
-// have returned. When the node leaves it does the same, but returns [consensus.ErrClosed]. Other errors:
+// the shards over, and returns nil once all functions have returned. Their contexts end within half a
+// second, unless requests of [Group.Handler] need time to finish.
+// When the node leaves it does the same, but returns [consensus.ErrClosed]. Other errors:
 // [*MismatchError], [ErrNotFound], [consensus.ErrDenied], and [ErrInUse] for a second Run on one node.
 func (g *Group) Run(ctx context.Context, fn func(context.Context, *Shard) error) error {
 	if fn == nil {
@@ -100,6 +102,8 @@ type worker struct {
 	capacity             chan struct{} // enforces MaxPerNode during moves too
 
 	started, exited, troubled broadcast
+
+	draining atomic.Int64 // see member.Draining
 
 	mu         sync.Mutex
 	runners    [pageCount]map[string]*runner // also those of earlier terms, until their functions return or are abandoned
@@ -191,15 +195,28 @@ func (w *worker) followPlan(sess *session.Session) {
 		case <-stopping:
 			stopping, overdue = nil, time.After(lag.Of(w.keeper).Stretch(leaveWait))
 		case <-overdue:
-			t.end(ErrMoved)
+			w.retire(t)
 		}
 	}
 }
 
-// retire ends a term after its runners have had time to finish their requests.
+// retire stops the runners of a term without waiting for successors, and ends it when they have drained.
 func (w *worker) retire(t *term) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var stopping []*runner
+	for _, page := range w.runners {
+		for _, r := range page {
+			if r.term == t {
+				r.assign("")
+				stopping = append(stopping, r)
+			}
+		}
+	}
 	w.tasks.Go(func() {
-		wait.Sleep(w.active, requestWait)
+		for _, r := range stopping {
+			<-r.ctx.Done()
+		}
 		t.end(ErrMoved)
 	})
 }
