@@ -18,8 +18,9 @@ type batcher[T any] struct {
 	handler BatchHandler[T]
 	wait    time.Duration
 
-	mu    sync.Mutex // guards seats
-	seats map[*executor.Job]*seat[T]
+	mu        sync.Mutex // guards what follows
+	seats     map[*executor.Job]*seat[T]
+	heldUntil time.Time // until then, a middleware is assumed to hold attempts back
 }
 
 // meeting is where the attempts of one batch wait for the handler.
@@ -68,7 +69,7 @@ func (c *batcher[T]) join(ctx context.Context, t *Task[T]) error {
 }
 
 // run runs one batch. That is one call of the handler, unless a middleware repeats some attempts, or
-// delays them for longer than Batch.Wait.
+// delays them for longer than meetingTime.
 func (c *batcher[T]) run(b *executor.Batch) {
 	jobs := b.Jobs()
 	at := &meeting[T]{arrivals: make(chan *member[T]), hung: make(chan struct{})}
@@ -83,12 +84,13 @@ func (c *batcher[T]) run(b *executor.Batch) {
 		select {
 		case m := <-arrivals:
 			if waiting = append(waiting, m); due == nil {
-				due = time.After(max(c.wait, leastMeeting))
+				due = time.After(c.meetingTime())
 			}
 		case <-ended:
 			open--
 		case <-due:
 			overdue = true
+			c.noteHeld()
 		}
 		if len(waiting) == 0 || len(waiting) < open && !overdue {
 			continue
@@ -101,8 +103,33 @@ func (c *batcher[T]) run(b *executor.Batch) {
 	}
 }
 
-// leastMeeting keeps a short Batch.Wait from splitting a batch whose goroutines wait for a processor.
-const leastMeeting = 100 * time.Millisecond
+const (
+	// leastMeeting keeps a short Batch.Wait from splitting a batch whose goroutines wait for a processor.
+	leastMeeting = 100 * time.Millisecond
+	// heldFor is how long leastMeeting is skipped after it has passed in vain. Behind a middleware that
+	// admits only a few attempts at once, it would delay every call. This limits its cost to 1%.
+	heldFor = 100 * leastMeeting
+)
+
+// meetingTime returns how long the first attempt that reaches the handler waits for the others.
+func (c *batcher[T]) meetingTime() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Now().Before(c.heldUntil) {
+		return c.wait
+	}
+	return max(c.wait, leastMeeting)
+}
+
+// noteHeld records that some attempts have not reached the handler in time. It does not extend
+// heldUntil, because missing a short Batch.Wait says nothing about the middleware.
+func (c *batcher[T]) noteHeld() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := time.Now(); !now.Before(c.heldUntil) {
+		c.heldUntil = now.Add(heldFor)
+	}
+}
 
 // seat lets the jobs of a batch join until the returned function is called.
 func (c *batcher[T]) seat(jobs []*executor.Job, at *meeting[T]) (unseat func()) {

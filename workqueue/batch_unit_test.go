@@ -143,6 +143,41 @@ func TestMiddlewareMaySkipRepeatOrSerializeTheAttemptsOfABatch(t *testing.T) {
 	})
 }
 
+func TestALimitingMiddlewareDelaysEachCallOnlyByTheWaitOfItsBatch(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{8, 100} {
+		inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
+			var limited atomic.Bool
+			var attempts, calls atomic.Int32
+			four := make(chan struct{}, 4)
+			use := func(next Run) Run {
+				return func(ctx context.Context, info TaskInfo) error {
+					if limited.Load() {
+						four <- struct{}{}
+						defer func() { <-four }()
+					} else if attempts.Add(1) == 1 {
+						<-time.After(leastMeeting / 2)
+					}
+					return next(ctx, info)
+				}
+			}
+			q, stop := serveBatches(t, nodes[0], Config{Mode: mode}, Batch{Size: size, Wait: 5 * time.Millisecond}, Workers{Use: []Middleware{use}},
+				func(context.Context, []*BatchTask[load]) error { calls.Add(1); return nil })
+			defer stop()
+			limited.Store(true)
+			submitAll(t, q, 400)
+			requireSettled(t, q, 700*time.Millisecond, 400)
+
+			pass(heldFor)
+			limited.Store(false)
+			calls.Store(0)
+			submitAll(t, q, 8)
+			requireSettled(t, q, time.Second, 408)
+			require.EqualValues(t, 1, calls.Load(), "a brief delay has split a batch")
+		})
+	}
+}
+
 func TestAGroupEndsWhenItsHungMemberIsCancelled(t *testing.T) {
 	t.Parallel()
 	for _, opts := range [][]TaskOption{nil, {OrderKey("k")}} {
