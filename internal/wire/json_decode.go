@@ -13,9 +13,9 @@ import (
 	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
-// unmarshalText decodes a payload in text form. Whatever encoding/json reads without an unknown key
-// has the value that it gives, except as json_notation.go says. The rest may be a Go payload as JSON
-// programs get it, with Go names, msgpack tags and tagged values. Errors quote no values.
+// unmarshalText decodes a payload in text form. A Go payload that was passed on is read by msgpack alone;
+// see json_notation.go. Any other document has the value that encoding/json gives it, except as
+// json_mixed.go says. Errors quote no values.
 func unmarshalText(doc []byte, v any) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // the type's methods are the user's
@@ -25,6 +25,9 @@ func unmarshalText(doc []byte, v any) (err error) {
 	into := reflect.ValueOf(v)
 	if into.Kind() != reflect.Pointer || into.IsNil() {
 		return fmt.Errorf("decode %T: %w: it is not a pointer to a value", v, ErrMalformed)
+	}
+	if b, ok := asGoPayload(bytes.TrimSpace(doc), into.Type().Elem()); ok {
+		return Unmarshal(b, v)
 	}
 	if err := readText(doc, into.Elem(), false); err != nil {
 		return fmt.Errorf("decode %T: %w", v, err)
@@ -43,6 +46,7 @@ func takesTextForm(t reflect.Type) bool {
 const (
 	wayCustom = iota
 	wayMsgpack
+	wayBinary
 )
 
 func hasUnmarshalJSON(t reflect.Type) bool {
