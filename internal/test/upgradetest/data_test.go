@@ -19,10 +19,10 @@ import (
 // the first dataset of a cluster, and n1 the second, because some of the data names its node.
 
 // fill stores a dataset with the features of a release, and returns the path of its manifest.
-func (p *process) fill(r *build) string {
+func (p *process) fill(r *build, options ...string) string {
 	p.t.Helper()
 	manifest := filepath.Join(p.t.TempDir(), p.name)
-	p.must("fill", manifest, strconv.Itoa(r.level))
+	p.must(append([]string{"fill", manifest, strconv.Itoa(r.level)}, options...)...)
 	return manifest
 }
 
@@ -167,7 +167,7 @@ func TestTheBackupStoreOfAReleaseOpens(t *testing.T) {
 		for name, key := range map[string]string{"plain": "", "encrypted": writeFile(t, "key", strings.Repeat("0123456789abcdef", 4))} {
 			parallel(t, name, func(t *testing.T) {
 				all := startForData(t, r, "-dir", "", "-backup-dir", t.TempDir(), "-backup-key-file", key)
-				manifests := []string{all[0].fill(r)}
+				manifests := []string{all[0].fill(r, "large")}
 				for _, p := range all {
 					p.leave()
 				}

@@ -30,7 +30,7 @@ func TestTheReleaseWritesGoldenFiles(t *testing.T) {
 		require.NoError(t, w.Close())
 		require.NoError(t, os.WriteFile(filepath.Join(out, name+".zip"), archive.Bytes(), 0o600))
 	}
-	p.fill(r)
+	p.fill(r, "large")
 	p.must("backup " + filepath.Join(out, "backup"))
 	save("log")
 

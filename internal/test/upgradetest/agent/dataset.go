@@ -55,6 +55,7 @@ var features = []feature{
 type manifest struct {
 	Level     int // the dataset has the features of this release
 	Schedules bool
+	Large     bool          // it has a command of 1 MiB, whose resent copies can fill the log of a busy host and cause a snapshot
 	ClockLag  time.Duration // of the cluster clock before the dataset was filled, if Level is 1
 	Notes     map[string]json.RawMessage
 }
@@ -73,9 +74,9 @@ type dataset struct {
 	manifest
 }
 
-func fill(ctx context.Context, n *node.Node, path string, level int, schedules bool) {
+func fill(ctx context.Context, n *node.Node, path string, level int, options []string) {
 	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
-	d.manifest = manifest{Level: level, Schedules: schedules, Notes: map[string]json.RawMessage{}}
+	d.manifest = manifest{Level: level, Schedules: !slices.Contains(options, "no-schedules"), Large: slices.Contains(options, "large"), Notes: map[string]json.RawMessage{}}
 	d.ClockLag = d.clockLag()
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
 	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))

@@ -119,13 +119,18 @@ func useDelayed(d *dataset) { takeKeptLock(d, "delayed", noted[lock.Token](d, "d
 // exactPrice has more digits than a float keeps, so it survives only as text.
 const exactPrice = "0.12345678901234567890123"
 
-var noteLengths = []int{1, 180_000}
+// noteLengths has a note that is stored as plain text and, in a large dataset, one that fits only when it is compressed.
+func noteLengths(d *dataset) []int {
+	if d.Large {
+		return []int{1, 180_000}
+	}
+	return []int{1}
+}
 
-// fillJSONText stores a payload as plain text, and one that fits only when it is compressed.
 func fillJSONText(d *dataset) {
 	server := httptest.NewServer(must(api.New(d.Node, api.Config{})))
 	defer server.Close()
-	for _, length := range noteLengths {
+	for _, length := range noteLengths(d) {
 		payload := fmt.Sprintf(`{"price":%s,"note":"%s"}`, exactPrice, strings.Repeat(`\u0041`, length))
 		body := fmt.Sprintf(`{"queue": %q, "payloadJson": %q}`, d.name("text"), payload)
 		res := must(http.Post(server.URL+"/clatter.v1.Clatter/SubmitTask", "application/json", strings.NewReader(body)))
@@ -141,7 +146,7 @@ func useJSONText(d *dataset) {
 		Note  string      `json:"note"`
 	}
 	q := must(wq.Open[offer](d.Node, d.name("text"), wq.Config{}))
-	for _, length := range noteLengths {
+	for _, length := range noteLengths(d) {
 		t := must(q.Reserve(d.ctx, late))
 		expectEqual("price", t.Payload.Price, exactPrice)
 		expectEqual("letters in the note", strings.Count(t.Payload.Note, "A"), length)

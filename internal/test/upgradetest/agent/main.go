@@ -117,8 +117,8 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 		return "null", nil
 	case "saga":
 		return sagaCommand(ctx, n, arg)
-	case "fill": // MANIFEST LEVEL [no-schedules]
-		fill(ctx, n, arg, must(strconv.Atoi(args[1])), !slices.Contains(args, "no-schedules"))
+	case "fill": // MANIFEST LEVEL [no-schedules] [large]
+		fill(ctx, n, arg, must(strconv.Atoi(args[1])), args)
 		return "null", nil
 	case "verify": // MANIFEST [restored] [succeeded] [busy]
 		verify(ctx, n, arg, args)
