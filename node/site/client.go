@@ -88,6 +88,13 @@ func (c *client) DurationWarner() *duration.Warner { return &c.hooks.Warner }
 
 func (c *client) Genesis() uint64 { return c.genesis.Load() }
 
+// currentLink returns nil while there is none.
+func (c *client) currentLink() *link {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.link
+}
+
 func (c *client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	k := &call{frame: frame{kind: frameDo, body: cmd.Encode()}, op: cmd.Op, session: cmd.Session}
 	if len(k.body) > maxCommand {

@@ -67,7 +67,8 @@ func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
 // change of the copy. The same holds for a source that has re-formed after losing its majority.
 // Otherwise the mirror keeps the copy, sets [MirrorStatus].Refused and returns ErrSiteChanged, until
 // [MirrorInfo.FollowKey] is written. [Sites.Mirror] waits for that. A restore into the running source
-// is followed, even if the backup is older than the copy.
+// is followed, even if the backup is older than the copy. A source that has evidently lost copied
+// writes in another way, as by a start from a disk image, is refused too.
 func (r *Remote) Mirror(ctx context.Context, from, to string) error {
 	if err := r.mirror(ctx, from, to); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("mirror %s of site %s to %s: %w", display.Quote(from), display.Name(r.Name()), display.Quote(to), err)
@@ -148,7 +149,7 @@ func (m *mirror) run(ctx context.Context) error {
 		return err
 	}
 	for c := m.cursor.Load(); ; c = m.cursor.Load() {
-		if !c.Synced || c.Genesis != genesis {
+		if !c.Synced || c.Refused || c.Genesis != genesis {
 			if err := m.repair(ctx); err != nil {
 				return err
 			}

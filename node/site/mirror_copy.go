@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// cursorRoom is the most bytes of a cursor without its two prefixes.
-	cursorRoom = 512
+	// cursorRoom is the most bytes of a cursor without its two prefixes. It has one key in base64.
+	cursorRoom = 576 + kv.MaxKey*4/3
 	// mergeBytes limits the transactions that a mirror forms itself. On a slow link, the renewals of all
 	// nodes wait for a whole command.
 	mergeBytes = 128 << 10
@@ -52,12 +52,18 @@ func (m *mirror) fitsWithCursor(edits, size int) bool {
 	return edits < kv.MaxOps && size+cursorRoom+6*(len(m.from)+len(m.to)) <= kv.MaxValue // JSON makes at most 6 bytes of one
 }
 
-// follow applies the source's changes after the cursor until it fails. It returns nil if it has skipped
-// ahead or termRefresh has passed, and must then be called again.
+// follow applies the source's changes after the cursor until it fails. It returns nil if it has repaired
+// the copy, the link has changed or termRefresh has passed, and must then be called again.
 func (m *mirror) follow(ctx context.Context) error {
 	term, err := m.remote.term(ctx, termRefresh)
 	if err != nil {
 		return err
+	}
+	checked := m.remote.client.currentLink()
+	if found, err := m.checkContinuity(ctx); err != nil {
+		return err
+	} else if found == rolledBack {
+		return m.repair(ctx)
 	}
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
@@ -69,7 +75,7 @@ func (m *mirror) follow(ctx context.Context) error {
 	from := m.cursor.Load()
 	reader.Go(func() {
 		defer close(steps)
-		ended = m.read(ctx, from, steps)
+		ended = m.read(ctx, from, checked, steps)
 	})
 
 	for next, open := <-steps; open; {
@@ -102,19 +108,20 @@ func (m *mirror) follow(ctx context.Context) error {
 	return ended
 }
 
-// read sends each transaction of the source, and each sign of life, as a step.
-func (m *mirror) read(ctx context.Context, start *cursor, steps chan<- step) error {
+// read sends each transaction of the source, and each sign of life, as a step. It returns nil once the
+// link is no longer the checked one, because the source may have been rolled back in between.
+func (m *mirror) read(ctx context.Context, start *cursor, checked *link, steps chan<- step) error {
 	var s step
 	from, last := start.Rev, start.Last
 	for c, err := range m.remote.KV("").Watch(ctx, m.from, kv.From(from)) {
-		if err != nil {
+		if err != nil || checked == nil || m.remote.client.currentLink() != checked {
 			return err
 		}
 		if c.Kind != kv.Synced {
 			key := strings.TrimPrefix(c.Entry.Key, m.from)
 			s.add(edit{key, c.Entry.Value, c.Kind == kv.Delete})
 			if last.Any = counterOf(c.Rev); c.Kind != kv.Delete {
-				last.put(key, c.Entry.Rev)
+				last.put(key, c.Entry)
 			}
 		}
 		if len(s.edits) > 0 && !c.Last {

@@ -122,7 +122,7 @@ func (m *mirror) readSource(ctx context.Context, s *step) (keys map[string]kv.En
 		}
 		key := strings.TrimPrefix(c.Entry.Key, m.from)
 		keys[key] = c.Entry
-		s.last.put(key, c.Entry.Rev)
+		s.last.put(key, c.Entry)
 	}
 	return nil, cmp.Or(context.Cause(ctx), errors.New("the source's keys ended early"))
 }

@@ -37,7 +37,7 @@ const termRefresh = 10 * time.Minute
 // refusalLinger is how long a node reports the metrics of a mirror after it has refused.
 const refusalLinger = 30 * time.Second
 
-// sourceID identifies a state of the source within which revisions never go back.
+// sourceID identifies a state of the source within which revisions go back only if its disks do.
 type sourceID struct {
 	Genesis     uint64 `json:"genesis,string"`
 	Incarnation uint64 `json:"incarnation"`
@@ -53,14 +53,18 @@ func counterOf(rev kv.Rev) uint64 { return uint64(rev) & (1<<command.CounterBits
 type lastChange struct {
 	Any uint64 `json:"any"` // no put or delete has a higher counter
 	Put uint64 `json:"put"` // the counter of the last put
-	Key uint32 `json:"key"` // the checksum of its key, which could be too long for the cursor
+	Key uint32 `json:"key"` // the checksum of its key
+
+	// Release d7a4509 stores only the fields above.
+	Name  []byte `json:"name,omitempty"`  // that key, which need not be UTF-8
+	Value uint32 `json:"value,omitempty"` // the checksum of its value
 }
 
 func keySum(key string) uint32 { return crc32.ChecksumIEEE([]byte(key)) }
 
-func (l *lastChange) put(key string, rev kv.Rev) {
-	if n := counterOf(rev); n > l.Put {
-		l.Any, l.Put, l.Key = max(l.Any, n), n, keySum(key)
+func (l *lastChange) put(key string, e kv.Entry) {
+	if n := counterOf(e.Rev); n > l.Put {
+		*l = lastChange{Any: max(l.Any, n), Put: n, Key: keySum(key), Name: []byte(key), Value: crc32.ChecksumIEEE(e.Value)}
 	}
 }
 
@@ -116,7 +120,9 @@ func (m *mirror) admit(ctx context.Context, d *difference) error {
 		// With them the incarnation is no evidence: a source that re-forms empty may take the same one again.
 		unchanged := c.Rev == 0 || source.Incarnation == incarnationOf(c.Rev)
 		if known := c.Term != 0 && term != 0; known && term < c.Term+reformedTerms || !known && unchanged {
-			return nil
+			if undoes, err := m.undoesCopy(ctx, d); !undoes || err != nil {
+				return err
+			}
 		}
 		d.term = term // the cached one may be from before the re-forming
 	}
@@ -149,6 +155,9 @@ func (m *mirror) checkRefusal(ctx context.Context) error {
 	if asked, err := m.askedToFollow(ctx); asked || err != nil {
 		return err
 	}
+	if found, err := m.checkContinuity(ctx); found == continuous || err != nil { // its current disk is back
+		return err
+	}
 	for _, err := range m.local.Scan(ctx, m.to) {
 		if err != nil {
 			return err
@@ -173,9 +182,13 @@ func (m *mirror) askedToFollow(ctx context.Context) (bool, error) {
 // refuse records that the mirror does not follow source, and returns the error that says so.
 func (m *mirror) refuse(ctx context.Context, source sourceID) error {
 	next := *m.cursor.Load()
-	refusal := &reasonError{fmt.Sprintf("%v, and nothing proves that it has all data of the copy, so the copy is kept: "+
+	what := ErrSiteChanged.Error()
+	if source.Genesis == next.Genesis && source.Incarnation <= incarnationOf(next.Rev) {
+		what = "the site has gone back to an earlier state, as after a start from a disk image"
+	}
+	refusal := &reasonError{fmt.Sprintf("%s, and nothing proves that it has all data of the copy, so the copy is kept: "+
 		"restore a current backup there, or mirror into a new prefix; to replace the copy with the site's present keys, write any value to the key %s",
-		ErrSiteChanged, display.Quote(next.FollowKey())), []error{ErrSiteChanged}}
+		what, display.Quote(next.FollowKey())), []error{ErrSiteChanged}}
 	if !next.Refused || next.RefusedSource != source {
 		m.log.Error("a mirror keeps its copy and does not follow its source", "error", refusal)
 		next.Refused, next.RefusedSource = true, source
