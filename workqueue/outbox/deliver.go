@@ -23,8 +23,8 @@ var errSplit = errors.New("the rows need several transactions")
 
 // The refusals that a single row can cause. Nothing was committed after any of them.
 var (
-	permanent = []error{consensus.ErrInvalid, consensus.ErrVersion, consensus.ErrKeyTaken, workqueue.ErrNotFound, workqueue.ErrGroupEnded, saga.ErrDamaged}
-	temporary = []error{workqueue.ErrFull, consensus.ErrOverloaded, consensus.ErrDenied, stored.ErrNewer, errSplit}
+	permanent = []error{consensus.ErrInvalid, consensus.ErrKeyTaken, workqueue.ErrNotFound, workqueue.ErrGroupEnded, saga.ErrDamaged}
+	temporary = []error{workqueue.ErrFull, consensus.ErrOverloaded, consensus.ErrDenied, consensus.ErrVersion, stored.ErrNewer, errSplit}
 )
 
 // general lists the failures that say nothing about a row. Any other error holds up only the queue of its row.

@@ -7,7 +7,7 @@
 // transactions and no session state. See docs/outbox.md for failovers, restores and monitoring.
 //
 // A row is parked if its predecessor is forgotten, its group has ended, its saga ID or OnceKey was used
-// for something else, an option needs a newer cluster version, or it is damaged. Rows that wait for one
+// for something else, or it is damaged. It waits if an option needs a newer cluster version. Rows that wait for one
 // queue do not delay other queues. A row with a OnceKey takes a commit of its own. Rows keep their trace
 // context, and their delays and deadlines depend on the clocks of both the submitter and the relay.
 //

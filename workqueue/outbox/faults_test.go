@@ -5,14 +5,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"log/slog"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
@@ -118,27 +116,6 @@ func TestAnIdleRelayReplaysKeptRowsAfterEachRestoreAndIntoANewCluster(t *testing
 		r.Relay()
 		time.Sleep(20 * time.Second)
 		r.Expect("kept")
-	})
-}
-
-func TestARowThatNeedsAnUpgradeIsParkedAndCanBeRetried(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		ctx, env := t.Context(), seam.Env{Listen: memnet.New(1).Listen, BuildLevel: 2}
-		old, err := node.Start(seam.With(ctx, env), node.Config{Name: "old", Listen: "127.0.0.1:7946", Expect: 1, Logger: slog.New(slog.DiscardHandler)})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = old.Close() })
-		r := sqlsuite.New(t, old, sqlite(t), outbox.Config{})
-		r.Commit(r.Mail, "debounced", workqueue.Debounce("k", time.Second))
-		r.Relay()
-		parked := r.Parked()
-		require.Len(t, parked, 1)
-		require.Contains(t, parked[0].Err, "version 3")
-
-		r = sqlsuite.New(t, nodetest.Single(t), r.DB, r.Config)
-		require.NoError(t, old.Close())
-		r.Relay()
-		require.NoError(t, r.Box.Retry(ctx, parked[0].ID))
-		r.Expect("debounced")
 	})
 }
 

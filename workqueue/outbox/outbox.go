@@ -44,7 +44,8 @@ type Config struct {
 	Poll time.Duration
 	// Keep is how long a row stays in the table after it became a task. When a backup of the cluster
 	// is restored, the kept rows that were relayed after the backup are relayed again. Set the same
-	// value on all nodes. By default rows are deleted at once, and so are those that were kept earlier.
+	// value on all nodes. By default rows are deleted at once. Lowering it does not shorten the time of
+	// the rows that are kept already.
 	Keep time.Duration
 }
 

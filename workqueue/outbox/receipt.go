@@ -156,7 +156,7 @@ func (r *relay) inherit(ctx context.Context, identity int64) (int64, error) {
 	for e, err := range r.keys.Scan(ctx, r.dir(receiptDir)) {
 		var earlier receipt
 		if err == nil && e.Key != r.key(receiptDir, identity) && command.Decode(e.Value, &earlier) == nil {
-			err = r.table.settle(ctx, earlier.rows, h.inherited, r.cfg.Keep > 0)
+			err = r.table.settle(ctx, earlier.rows, h.inherited, r.cfg.Keep)
 		}
 		if err != nil {
 			return 0, err
@@ -167,7 +167,7 @@ func (r *relay) inherit(ctx context.Context, identity int64) (int64, error) {
 
 // settle makes the table agree with a receipt.
 func (r *relay) settle(ctx context.Context, current receipt) error {
-	err := r.table.settle(ctx, current.rows, current.batch, r.cfg.Keep > 0)
+	err := r.table.settle(ctx, current.rows, current.batch, r.cfg.Keep)
 	if err == nil && (current.lostBefore != r.settled.lostBefore || !current.continuous()) {
 		r.rewind() // another relay may have replayed the rows already
 		err = r.replay(ctx, &current)

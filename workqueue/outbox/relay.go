@@ -196,7 +196,7 @@ func (r *relay) rewind() {
 }
 
 // upkeep repairs the header, notices a restore while no row waits, and deletes the rows that were kept
-// long enough. Without Keep, those are all that an earlier setting has left.
+// long enough. Without Keep, an earlier setting may have left some.
 func (r *relay) upkeep(ctx context.Context) error {
 	if time.Now().Before(r.upkeepAt) {
 		return nil
@@ -218,7 +218,7 @@ func (r *relay) upkeep(ctx context.Context) error {
 	if err := r.replay(ctx, &r.settled); err != nil {
 		return err
 	}
-	more, err := r.table.expire(ctx, r.settled.batch, time.Now().Add(-r.cfg.Keep))
+	more, err := r.table.expire(ctx, r.settled.batch, r.cfg.Keep)
 	if more && err == nil {
 		r.upkeepAt = time.Now()
 	}

@@ -23,7 +23,8 @@ const (
 
 // The column batch is 0 while a row waits, -1 while it is parked, and afterwards the number of the
 // batch that relayed it. token is random, because a database can give out an ID again. Times are
-// Unix milliseconds. The constraints are there for their indexes; see index.go.
+// Unix milliseconds. error has the cause of a parked row, or the keepNote of a kept one.
+// The constraints are there for their indexes; see index.go.
 const schema = `CREATE TABLE IF NOT EXISTS %s (
 	id      %s,
 	token   BIGINT NOT NULL,

@@ -68,11 +68,15 @@ func (t *table) change(ctx context.Context, rows []ref, set, where string, args 
 	return t.exec(ctx, fmt.Sprintf("%s WHERE id IN (%s) AND token IN (%s) AND %s", verb, commaList(ids), commaList(tokens), where), args...)
 }
 
+// keepNote records the Keep of a row, so that a relay with a lower one does not delete it early. It is
+// stored in the column error, which every existing table has. Older releases leave that NULL.
+const keepNote = "keep %d ms"
+
 // settle removes the rows of a batch from those that wait.
-func (t *table) settle(ctx context.Context, rows []ref, batch int64, keep bool) error {
+func (t *table) settle(ctx context.Context, rows []ref, batch int64, keep time.Duration) error {
 	set := ""
-	if keep {
-		set = fmt.Sprintf("batch = %d, relayed = %d, error = NULL", batch, time.Now().UnixMilli())
+	if keep > 0 {
+		set = fmt.Sprintf("batch = %d, relayed = %d, error = '"+keepNote+"'", batch, time.Now().UnixMilli(), keep.Milliseconds())
 	}
 	_, err := t.change(ctx, rows, set, fmt.Sprint("batch + 0 < ", batch))
 	return err
@@ -88,19 +92,35 @@ func (t *table) replay(ctx context.Context, after, before int64) (total int64, _
 		if err != nil || len(rows) == 0 {
 			return total, err
 		}
-		n, err := t.change(ctx, rows, "batch = 0", fmt.Sprintf("batch + 0 > %d AND batch + 0 < %d", after, before))
+		n, err := t.change(ctx, rows, "batch = 0, error = NULL", fmt.Sprintf("batch + 0 > %d AND batch + 0 < %d", after, before))
 		if total += n; err != nil {
 			return total, err
 		}
 	}
 }
 
-// expire deletes some of the kept rows, up to a batch number, that were relayed before a time.
-func (t *table) expire(ctx context.Context, batch int64, before time.Time) (more bool, _ error) {
-	oldest := "SELECT id, token, relayed FROM %s" + t.hints.byBatch + " WHERE batch > 0 AND batch <= ? ORDER BY batch, id LIMIT ?"
-	rows, err := query(ctx, t, "SELECT id, token FROM ("+oldest+") oldest WHERE relayed < ?", []any{batch, batchRows, before.UnixMilli()}, scanRefs)
-	if err == nil {
-		_, err = t.change(ctx, rows, "", fmt.Sprintf("batch + 0 > 0 AND batch + 0 <= %d", batch))
+// expire deletes some of the kept rows, up to a batch number, that are older than both keep and their own Keep.
+func (t *table) expire(ctx context.Context, batch int64, keep time.Duration) (more bool, _ error) {
+	type kept struct {
+		ref
+		relayed int64
+		note    sql.NullString
 	}
+	now := time.Now().UnixMilli()
+	// SUBSTR lets MySQL keep the derived table in memory.
+	oldest := "SELECT id, token, relayed, SUBSTR(error, 1, 32) AS note FROM %s" + t.hints.byBatch + " WHERE batch > 0 AND batch <= ? ORDER BY batch, id LIMIT ?"
+	found, err := query(ctx, t, "SELECT id, token, relayed, note FROM ("+oldest+") oldest WHERE relayed < ?", []any{batch, batchRows, now - keep.Milliseconds()},
+		each(func(k *kept) []any { return []any{&k.id, &k.token, &k.relayed, &k.note} }))
+	if err != nil {
+		return false, err
+	}
+	var rows []ref
+	for _, k := range found {
+		var own int64
+		if _, err := fmt.Sscanf(k.note.String, keepNote, &own); err != nil || k.relayed < now-own {
+			rows = append(rows, k.ref)
+		}
+	}
+	_, err = t.change(ctx, rows, "", fmt.Sprintf("batch + 0 > 0 AND batch + 0 <= %d", batch))
 	return len(rows) > batchRows/2, err
 }

@@ -23,7 +23,7 @@ var Cases = map[string]func(*Rig){
 	"kept rows survive a restore":      restore,
 	"a saga starts once":               sagas,
 	"a clean-up repeats no task":       cleanUps,
-	"kept rows go when Keep does":      keepRemoved,
+	"rows outlast a removed Keep":      keepRemoved,
 	"order holds beside full queues":   orderBesideFullQueues,
 }
 

@@ -37,14 +37,20 @@ func cleanUps(r *Rig) {
 
 func keepRemoved(r *Rig) {
 	keeping := New(r.T, r.Node, r.DB, outbox.Config{Table: r.Config.Table, Keep: time.Hour})
-	keeping.Commit(r.Mail, "kept")
+	payloads := []string{"expired", "kept by an older release", "kept"}
+	for _, payload := range payloads {
+		keeping.Commit(r.Mail, payload)
+	}
 	stop := keeping.Relay()
 	keeping.Flush()
 	stop()
-	require.Equal(r.T, 1, r.Rows())
+	r.Exec("UPDATE %s SET relayed = relayed - 1000 WHERE id > 0")
+	r.Exec("UPDATE %s SET relayed = relayed - 3600000 WHERE id = 1")
+	r.Exec("UPDATE %s SET error = NULL WHERE id = 2")
 	r.Relay()
-	r.Await("the kept row is deleted", func() bool { return r.Rows() == 0 })
-	r.Expect("kept")
+	r.Await("two rows are deleted", func() bool { return r.Rows() <= 1 })
+	r.Expect(payloads...)
+	require.Equal(r.T, 1, r.Rows())
 }
 
 // The names of the other queues lie before, between and after those of the full ones.
