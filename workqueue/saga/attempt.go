@@ -35,8 +35,11 @@ type outcome struct {
 
 // attempt applies the run's next move to r: a call, the beginning or end of a wait, or a refusal.
 func (s *Saga[T]) attempt(ctx context.Context, r *record) move {
-	now := time.Now()
-	if r.expire(now) {
+	if s.canTimeOut(r) && s.clock.compare(ctx) != nil {
+		return move{}
+	}
+	now, ahead := time.Now(), s.clock.ahead()
+	if r.expire(now.Add(-ahead)) {
 		return move{changed: true}
 	}
 	state, blocked := s.admit(r)
@@ -55,15 +58,21 @@ func (s *Saga[T]) attempt(ctx context.Context, r *record) move {
 		r.PausedUntil = time.Time{}
 		return move{changed: true}
 	case !r.Undo && step.waits() && r.plan.Stage != afterWait:
-		m := step.await(r, state, now)
+		m := step.await(r, state, now, ahead)
 		m.changed = m.changed || unblocked
 		return m
 	}
 	return s.callStep(ctx, r, &state)
 }
 
-// await begins, continues or ends the wait before the step's Do.
-func (step Step[T]) await(r *record, state T, now time.Time) move {
+// canTimeOut reports whether the time alone can turn the run back at its current step.
+func (s *Saga[T]) canTimeOut(r *record) bool {
+	_, limited := r.deadline()
+	return limited || !r.Undo && s.steps[r.step()].Signal == SignalRequired
+}
+
+// await begins, continues or ends the wait before the step's Do. ahead is that of the [clock].
+func (step Step[T]) await(r *record, state T, now time.Time, ahead time.Duration) move {
 	p, begins := &r.plan, r.plan.Stage == beforeWait
 	if begins {
 		p.expectWait(r.At, step.Signal)
@@ -80,6 +89,9 @@ func (step Step[T]) await(r *record, state T, now time.Time) move {
 			}
 		}
 		delete(p.Arrived, step.Name)
+	}
+	if step.Signal == SignalRequired {
+		now = now.Add(-ahead)
 	}
 	switch _, signaled := p.Signals[step.Name]; {
 	case signaled:
@@ -109,12 +121,15 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 	}
 	if deadline, ok := r.deadline(); ok {
 		var cancel context.CancelFunc
-		calling, cancel = context.WithDeadlineCause(calling, deadline, ErrDeadline)
+		calling, cancel = context.WithDeadlineCause(calling, deadline.Add(s.clock.ahead()), ErrDeadline)
 		defer cancel()
 	}
 	o, began := &outcome{before: *r}, time.Now()
 	o.state, o.failure = call(calling, step, c, state)
 	o.took = time.Since(began)
+	if deadline, ok := r.deadline(); ok && reached(deadline, time.Now()) {
+		_ = s.clock.compare(ctx) // the clock may have been set during the call, whose outcome counts in any case
+	}
 	switch {
 	case o.failure == nil:
 	case ctx.Err() != nil: // the error may only describe the interruption
@@ -135,12 +150,12 @@ func (s *Saga[T]) apply(r *record, o *outcome) move {
 	switch {
 	case f == nil:
 		r.State = o.state
-		if r.At == len(r.Steps)-1 || !r.expire(now) {
+		if r.At == len(r.Steps)-1 || !r.expire(now.Add(-s.clock.ahead())) {
 			r.advance()
 		}
 	case f.kind == snoozed:
 		m.pause = f.delay
-	case f.kind != permanent && r.expire(now):
+	case f.kind != permanent && r.expire(now.Add(-s.clock.ahead())):
 	default:
 		if m.pause = r.fail(f, o.took, step.retries(s.cfg)); m.pause > 0 {
 			m.err = f.of(r)

@@ -2,6 +2,7 @@ package saga
 
 import (
 	"context"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
 )
@@ -19,3 +20,11 @@ func InterceptWrites[T any](s *Saga[T], around func(ctx context.Context, write f
 }
 
 var CallKey = callKey
+
+// SetClockAhead makes the leader's clock seem to be behind that of s. Call it before s is used.
+func SetClockAhead[T any](s *Saga[T], by time.Duration) {
+	s.clock.leaderTime = func(ctx context.Context) (time.Time, error) {
+		now, err := s.store.leaderTime(ctx)
+		return now.Add(-by), err
+	}
+}

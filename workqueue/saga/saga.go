@@ -58,6 +58,7 @@ type Saga[T any] struct {
 	undos uint64 // bit i: step i has an Undo
 	steps map[string]Step[T]
 	store *store
+	clock *clock
 	queue *workqueue.Queue[ticket]
 	ends  endWatcher
 
@@ -101,7 +102,7 @@ func open[T any](h Host, name string, cfg Config, steps []Step[T]) (*Saga[T], er
 		return nil, invalid("the state's type", "cannot be encoded: %v", err)
 	}
 	cfg.StuckAfter = cmp.Or(cfg.StuckAfter, defaultStuckAfter)
-	s := &Saga[T]{cfg: cfg, final: len(steps), steps: make(map[string]Step[T], len(steps)), store: st}
+	s := &Saga[T]{cfg: cfg, final: len(steps), steps: make(map[string]Step[T], len(steps)), store: st, clock: newClock(st)}
 	s.ends.store = st
 	for i, step := range steps {
 		step.Timeout = cmp.Or(step.Timeout, defaultTimeout)

@@ -16,9 +16,10 @@ import (
 // StartOption is an option of [Saga.StartWith], [Saga.StartInTx] and [Saga.Prepare].
 type StartOption func(*record)
 
-// Deadline turns the run back at t, by the workers' clocks, unless it has reached its Final step or
+// Deadline turns the run back at t, unless it has reached its Final step or
 // is done. The context of a Do in progress then ends with [ErrDeadline]. It replaces [Config].Timeout,
-// and the zero time means no deadline.
+// and the zero time means no deadline. The worker's clock decides, or the leader's if the worker's is
+// more than 5 s ahead of it.
 func Deadline(t time.Time) StartOption { return func(r *record) { r.plan.Deadline = t } }
 
 var errVainDeadline = invalid("a run's deadline", "can never apply, because the first step is Final")

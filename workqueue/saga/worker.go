@@ -65,7 +65,7 @@ func (d *driver[T]) drive(ctx context.Context) error {
 			d.pauseInPlace(ctx, m.pause)
 			err = d.load(ctx)
 		case m.pause > 0:
-			return &executor.OutcomeError{End: executor.Snooze, Delay: d.run.limitPause(m.pause, maxPause), Err: m.err}
+			return &executor.OutcomeError{End: executor.Snooze, Delay: d.limitPause(m.pause, maxPause), Err: m.err}
 		case m.err != nil:
 			return m.err
 		case afterLoss && d.overdrawn.IsZero():
@@ -105,15 +105,15 @@ func stuckResult(r *record) error {
 
 // pauseInPlace waits without giving up the worker. The record has the end of any pause that it cuts short.
 func (d *driver[T]) pauseInPlace(ctx context.Context, pause time.Duration) {
-	for left := d.run.limitPause(pause, maxBackoff); left > 0 && !d.stopping(); left -= time.Second {
+	for left := d.limitPause(pause, maxBackoff); left > 0 && !d.stopping(); left -= time.Second {
 		wait.Sleep(ctx, min(left, time.Second))
 	}
 }
 
 // limitPause shortens a pause to limit, and to the run's deadline.
-func (r *record) limitPause(pause, limit time.Duration) time.Duration {
-	if deadline, ok := r.deadline(); ok {
-		limit = min(limit, max(time.Until(deadline), time.Nanosecond))
+func (d *driver[T]) limitPause(pause, limit time.Duration) time.Duration {
+	if deadline, ok := d.run.deadline(); ok {
+		limit = min(limit, max(time.Until(deadline.Add(d.clock.ahead())), time.Nanosecond))
 	}
 	return min(pause, limit)
 }
