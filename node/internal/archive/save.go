@@ -88,14 +88,17 @@ func (a *Archiver) rescue(ctx context.Context) (saved, error) {
 	return b, err
 }
 
-// prune deletes what this cluster's newest backup has made unnecessary, except spared. c may be from before
-// that backup.
+// prune deletes what this cluster's newest backup has made unnecessary, except spared and the states that
+// restores have replaced. c may be from before that backup.
 func (a *Archiver) prune(ctx context.Context, c catalog, keep backup.Retention, spared file) {
 	newest := a.known().newest
 	older := slices.DeleteFunc(c.backups, func(f file) bool { return f.name >= newest.name })
 	claims := slices.DeleteFunc(c.claims, func(f file) bool { return f.generation >= newest.generation })
-	for _, f := range slices.Concat(expired(append([]file{newest}, older...), keep), claims, c.reservationsBefore(newest.generation)) {
-		if f.name == spared.name {
+	backups := append([]file{newest}, older...)
+	old := expired(backups, keep)
+	replaced := a.replacedStates(ctx, backups, old)
+	for _, f := range slices.Concat(old, claims, c.reservationsBefore(newest.generation)) {
+		if f.name == spared.name || replaced[f.name] {
 			continue
 		}
 		if err := a.folder.delete(ctx, f.name); err != nil {

@@ -46,14 +46,9 @@ func Load(r io.Reader) (Head, *machine.Machine, error) {
 // It reads r to its end. What is wrong with the backup is an Invalid, other errors are those of r.
 // No error quotes the input, which may be a secret that was given by mistake.
 func readWhole(r io.Reader) (head Head, _ *Blocks, _ error) {
-	in := bufio.NewReaderSize(r, maxHead)
-	start, err := peek(in, len(gzipMagic))
+	in, compressed, err := decompress(r)
 	if err != nil {
 		return head, nil, err
-	}
-	compressed := string(start) == gzipMagic
-	if compressed {
-		in = bufio.NewReaderSize(&gunzip{in: in}, maxHead)
 	}
 	line, head, err := readHead(in, compressed)
 	if err != nil {
@@ -87,6 +82,25 @@ func readWhole(r io.Reader) (head Head, _ *Blocks, _ error) {
 		return head, nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
 	}
 	return head, &state, nil
+}
+
+// ReadHead returns the first line of a backup, and does not check the rest.
+func ReadHead(r io.Reader) (head Head, _ error) {
+	in, compressed, err := decompress(r)
+	if err == nil {
+		_, head, err = readHead(in, compressed)
+	}
+	return head, err
+}
+
+// decompress returns the content of r, which may be compressed with gzip.
+func decompress(r io.Reader) (_ *bufio.Reader, compressed bool, _ error) {
+	in := bufio.NewReaderSize(r, maxHead)
+	start, err := peek(in, len(gzipMagic))
+	if err != nil || string(start) != gzipMagic {
+		return in, false, err
+	}
+	return bufio.NewReaderSize(&gunzip{in: in}, maxHead), true, nil
 }
 
 // readHead reads the first line.
