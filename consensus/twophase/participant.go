@@ -16,7 +16,8 @@ import (
 // The methods are called concurrently, from any node, and repeatedly for one ID. They must return
 // when ctx ends, or they may be abandoned. A participant should also be an [Identifier].
 type Participant interface {
-	// Commit commits a prepared branch durably. It returns nil for an unknown ID.
+	// Commit commits a prepared branch durably. It returns nil for an unknown ID. If the branch is
+	// listed again later, as from a restored volume, recovery may roll it back.
 	Commit(ctx context.Context, id ID) error
 
 	// Rollback rolls a prepared branch back. It returns nil for an unknown ID.

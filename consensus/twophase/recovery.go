@@ -81,7 +81,7 @@ type round struct {
 	seen     map[ID]bool       // the listed branches
 	doubts   map[ID]Doubt      // those to report
 	records  map[string]record // by transaction
-	outcomes map[string]State  // of the listed transactions that need an outcome key and have no record
+	outcomes map[string]State  // of the listed transactions that have no record, and have or need an outcome key
 	found    map[string]bool   // transactions whose branch this recoverer has listed and committed
 	finished map[string]bool   // committed transactions that have no branch left in the participant
 
@@ -257,9 +257,14 @@ func (r *recoverer) survey(ctx context.Context, part string, last, next *round) 
 	}
 	_, isSQL := sqlOf(r.parts[part])
 	for _, b := range branches {
-		if _, exists := next.records[b.transaction]; !exists && isSQL && isTracked(b.transaction) {
-			if next.outcomes[b.transaction], err = r.records.outcome(ctx, b.transaction); err != nil {
+		if _, exists := next.records[b.transaction]; !exists && isTracked(b.transaction) {
+			outcome, err := r.records.outcome(ctx, b.transaction)
+			if err != nil {
 				return nil, era{}, err
+			}
+			// The key is kept only for PostgreSQL, so its absence says nothing about another participant.
+			if isSQL || outcome != StateUnknown {
+				next.outcomes[b.transaction] = outcome
 			}
 		}
 	}

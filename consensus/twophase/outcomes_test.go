@@ -1,0 +1,37 @@
+package twophase_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/twophase"
+)
+
+// The outcome key stands for one that a transaction with a PostgreSQL branch has left.
+func TestABranchThatReturnsIsCommittedIfItsOutcomeIsStillStored(t *testing.T) {
+	for outcome, want := range map[string]int{"commit": 11, "abort": 1, "none": 1} {
+		t.Run(outcome, func(t *testing.T) {
+			inBubble(t, 1, func(t *testing.T, r *rig) {
+				resume := r.procs[0].stall(t, "before decision")
+				ids, err := r.b.Prepared(t.Context())
+				require.NoError(t, err)
+				require.NoError(t, resume())
+				fields := strings.Split(string(ids[0]), "-")
+				fields[4] = "02dc02dc" + fields[4][8:]
+				if outcome != "none" {
+					_, err = r.Node(0).KV(twophase.Prefix).Put(t.Context(), "tx/pay/outcome/"+fields[4], []byte(outcome))
+					require.NoError(t, err)
+				}
+
+				require.NoError(t, r.b.prepare(twophase.ID(strings.Join(fields, "-")), 10))
+				r.procs[0].recover(t)
+				within(t, 5*time.Second, "the branch is finished", func() bool { return r.prepared() == 0 })
+				balance, _ := r.b.state()
+				require.Equal(t, want, balance)
+			})
+		})
+	}
+}
