@@ -3,7 +3,7 @@ package consensus
 import "github.com/clatter-go/clatter/consensus/internal/config"
 
 // Pace is a timing profile: the Tick, the ticks per Heartbeat and before an Election, and the
-// DiskStall that makes a leader step down.
+// DiskStall after which a leader hands over to voters with faster disks.
 type Pace = config.Pace
 
 // LAN elects a leader in up to 0.62 s, Fast in 155 ms and WAN in 3.1 s.

@@ -54,6 +54,16 @@ groups:
             Read raft.storage_blocked in /report, and fix that cause, such as a lack of file descriptors or memory.
             Nothing is lost, and the node continues by itself.
 
+      - alert: ClatterSlowDisk
+        expr: clatter_raft_fsync_seconds >= 0.2 unless clatter_raft_storage_blocked == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for an fsync.'
+          description: >-
+            Check what else uses that disk, its I/O limits, and clatter_scheduling_delay_seconds, which adds to this time.
+            See docs/busy-hosts.md.
+
       - alert: ClatterSchedulingDelay
         expr: quantile_over_time(0.5, clatter_scheduling_delay_seconds[2m]) >= 0.2
         for: 1m

@@ -138,6 +138,7 @@ var nodeMetrics = []metric[*Report]{
 	{"gauge", "clatter_writes_held", "Writes and task commands that this node holds back because the cluster is behind.", func(r *Report) float64 { return float64(r.Raft.HeldWrites) }},
 	{"counter", "clatter_writes_held_total", "Writes and task commands that this node has held back.", func(r *Report) float64 { return float64(r.Raft.HeldWritesTotal) }},
 	{"gauge", "clatter_raft_writes_queued", "At the leader: writes and task commands that wait for room in the log.", func(r *Report) float64 { return float64(r.Raft.QueuedWrites) }},
+	{"gauge", "clatter_raft_fsync_seconds", "How long this node typically takes to write and sync its log, or for how long its disk has hung.", func(r *Report) float64 { return r.Raft.Fsync.Seconds() }},
 	{"gauge", "clatter_raft_disk_full", "1 while the log, or a snapshot, finds no space on the disk of this node.", func(r *Report) float64 { return truth(r.Raft.DiskFull) }},
 	{"gauge", "clatter_raft_storage_blocked", "1 while a file operation of this node fails and is retried.", func(r *Report) float64 { return truth(r.Raft.StorageBlocked != "") }},
 	{"counter", "clatter_socket_shortages_total", "Reads and writes of the UDP socket that failed for lack of memory or buffers.", func(r *Report) float64 { return float64(r.SocketShortages) }},

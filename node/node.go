@@ -403,6 +403,10 @@ type Status struct {
 	// QueuedWrites is, on the leader, how many of them wait there for room in the log.
 	QueuedWrites int `json:"queued_writes"`
 
+	// Fsync is how long this node typically takes to write and sync its log, or for how long its disk
+	// has hung. It is 0 without a replica, and after a minute without writes.
+	Fsync time.Duration `json:"fsync_ns"`
+
 	// DiskFull says that what is to be written waits for space on the disk of this node, or that a
 	// snapshot found none within the last seconds. All goes on by itself once there is space.
 	DiskFull bool `json:"disk_full"`

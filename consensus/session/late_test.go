@@ -39,6 +39,19 @@ func TestASessionLastsWhenEveryRenewalTakesHalfItsTTL(t *testing.T) {
 	})
 }
 
+func TestASessionWithSlowRenewalsOutlastsEvenSlowerOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		s, err := f.keeper(t, "a", 10*time.Second).Default(t.Context())
+		require.NoError(t, err)
+		for _, d := range []time.Duration{4 * time.Second, 6500 * time.Millisecond} {
+			f.delay(d, func(c *command.Cmd) bool { return c.Op == command.OpKeepAlive })
+			time.Sleep(20 * time.Second)
+		}
+		require.NoError(t, s.Err())
+	})
+}
+
 func TestTasksThatARenewalHasOvertakenAreNotTakenForLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()

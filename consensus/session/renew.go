@@ -202,12 +202,12 @@ func (s *Session) renewal() time.Duration {
 const maxRenewalWait = 30 * time.Second
 
 // renewAll is one round. The new deadlines count from before the command is sent. If it is not
-// answered within the shortest interval, the next round may begin, whose later send time is worth
+// answered within the shortest patience, the next round may begin, whose later send time is worth
 // more. A late answer still counts: on a slow link, every answer may be late.
 func (k *Keeper) renewAll(due []*Session) {
-	patience := 2 * time.Second
+	patience, began := 2*time.Second, k.now()
 	for _, s := range due {
-		patience = min(patience, s.interval())
+		patience = min(patience, s.patience(began))
 	}
 	patience = max(patience, 100*time.Millisecond)
 	ctx, cancel := context.WithTimeout(k.ctx, maxRenewalWait)
@@ -238,6 +238,18 @@ func (k *Keeper) renewAll(due []*Session) {
 	for i, s := range due {
 		s.renewed(sent, now, states[i])
 	}
+}
+
+// patience returns how long a renewal that begins now holds up the next one. That is an interval, or
+// half of it if the previous renewal is overdue too. When all answers are slow, as on slow disks, the time
+// between two renewals is taken from the time that an answer may take.
+func (s *Session) patience(now time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now-s.sent > s.interval()*3/2 {
+		return s.interval() / 2
+	}
+	return s.interval()
 }
 
 // cancelWhenLost gives up a renewal as soon as one of its sessions has ended, because the next

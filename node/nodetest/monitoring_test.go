@@ -233,6 +233,10 @@ var alertFaults = []struct {
 		})
 		s.run(3*scrapeInterval, s.work)
 	}},
+	{alert: "SlowDisk", fault: func(s *scraped) {
+		slowSyncs(s.Disk(s.follower), 300*time.Millisecond)
+		s.run(2*time.Minute, s.work)
+	}},
 	{alert: "SchedulingDelay", fault: func(s *scraped) {
 		s.loads[3].Set(300 * time.Millisecond)
 		s.run(3*time.Minute, nil)

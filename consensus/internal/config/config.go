@@ -133,7 +133,8 @@ type Pace struct {
 	// own number, from Election to 2*Election-1, so that two seldom stand at the same time.
 	Election int
 
-	// DiskStall is how long a write may take before it costs the leader its office.
+	// DiskStall is how long one sync may take before the leader hands over to voters that are clearly
+	// faster. After a further 2.5 s, the disk of any replica counts as hung.
 	DiskStall time.Duration
 }
 

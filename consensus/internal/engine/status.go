@@ -47,6 +47,10 @@ type Status struct {
 	// QueuedWrites is, on the leader, how many of them wait there for room in the log.
 	QueuedWrites int
 
+	// Fsync is how long this node typically takes to write and sync its log, or for how long its disk
+	// has hung. It is 0 without a replica, and after a minute without writes.
+	Fsync time.Duration
+
 	// DiskFull says that what is to be written waits for space on the disk of this node, or that a
 	// snapshot found none within the last seconds.
 	DiskFull bool
@@ -80,7 +84,7 @@ func (e *Engine) Status() Status {
 	}
 	if v := e.replica(); v != nil {
 		s.Applied, s.Hash = v.State()
-		s.QueuedWrites = v.QueuedWrites()
+		s.QueuedWrites, s.Fsync = v.QueuedWrites(), v.SyncTime()
 		s.MissingStandbys = v.MissingStandbys()
 	}
 	held := e.driver.Backlog()
@@ -218,6 +222,8 @@ func (e *Engine) unreadyReason() string {
 		return "the disk of this node does not respond"
 	case v != nil && v.OutOfTouch() && !v.Behind():
 		return "the replica of this node does not reach the leader"
+	case v != nil && v.SyncTime() >= lag.SlowDisk:
+		return "the replica of this node has not caught up with the leader, and its disk takes " + v.SyncTime().Round(time.Millisecond).String() + " for an fsync"
 	}
 	return "the replica of this node has not caught up with the leader"
 }

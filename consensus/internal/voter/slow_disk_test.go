@@ -81,3 +81,15 @@ func TestALeaderWithASlowerDiskHandsOverOnce(t *testing.T) {
 		require.Equal(t, term+1, lead.Engine.Status().Term)
 	})
 }
+
+func TestAClusterBootstrapsOnSlowDisks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := enginetest.New(t, 3, lanPace, func(_ int, cfg *config.Config) { setSyncTime(cfg.FS.(*vfs.Mem), slowestSync) })
+		defer stopWithFastDisks(c)
+		ctx, cancel := enginetest.Within(10 * time.Minute)
+		defer cancel()
+		require.NoError(t, c.Nodes[0].Put(ctx, "k", "v"))
+	})
+}

@@ -79,6 +79,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkQuorum()
 	e.checkRefusals()
 	e.checkDelays()
+	e.checkDisks()
 	e.checkStandbys()
 	e.checkMembers()
 	e.checkNodes()

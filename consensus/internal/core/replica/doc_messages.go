@@ -14,6 +14,8 @@
 //     applied an entry of its term. No clock is involved.
 //   - MsgProp: The leader batches commands and adds its own. It is an ordinary local proposal.
 //     Proposals are never forwarded.
+//   - A transfer of the leadership to a slow voter: Is requested again when Raft gives it up, for 5 s at
+//     most. It is an ordinary local request.
 //   - Snapshot and unreachable reports: End a transfer, or signal a lost append. Success is also
 //     reported when the snapshot is not needed. They only change where the leader probes next. Only an
 //     acknowledgement advances the match index.
@@ -87,6 +89,9 @@
 //   - Ticks that would end an election timeout, while a node is late: They resume after four scheduling
 //     delays, and 8 s at most. A leader without a quorum waits 1 s at least, and sends heartbeats only
 //     for reads meanwhile.
+//   - Election ticks, while a node waits for its disk or a candidate for votes: They resume when the disk
+//     answers. A candidate waits 5 s at most, and only until a voter refuses it or campaigns instead.
+//   - A pre-vote at such a node: Its sender repeats it after an election timeout.
 //   - Malformed messages, forged senders, forwarded proposals and transfer requests: No correct peer
 //     sends them.
 //   - A snapshot offer made up to one election timeout after another snapshot was installed: The leader

@@ -118,9 +118,12 @@ func (r *Replica) timeAppends() {
 		return
 	}
 	slow := slowAppend + r.late.allowance(0)
+	// If every quorum includes a very slow disk, writes would be no faster under another leader, and
+	// the election could outlast the leases.
+	stays := own.mean < slow || !r.quorumWithin(max(safeLatency, own.mean/slowerBy))
 	for i := range l.voters {
 		switch v := &l.voters[i]; {
-		case own.mean < slow || !v.within(own.mean/slowerBy, r.mono):
+		case stays || !v.within(own.mean/slowerBy, r.mono):
 			v.wins, v.preferred = 0, false
 		case own.last >= slow && v.within(own.last/slowerBy, r.mono):
 			if v.wins++; v.wins == 1 {
@@ -131,20 +134,22 @@ func (r *Replica) timeAppends() {
 	}
 }
 
-// FasterDisk reports, at the leader, whether a voter has been writing clearly faster for some seconds,
-// and should take over. It should not while every quorum includes a very slow disk: writes would be no
-// faster, and the election could outlast the leases.
-func (r *Replica) FasterDisk(id uint64) bool {
-	if v := r.latencies.of(id); v == nil || !v.preferred {
-		return false
-	}
+// quorumWithin reports whether a quorum can be expected to acknowledge an append within d.
+func (r *Replica) quorumWithin(d uint64) bool {
 	quick := 0
 	for i := range r.latencies.voters {
-		if v := &r.latencies.voters[i]; v.preferred || v.within(safeLatency, r.mono) {
+		if r.latencies.voters[i].within(d, r.mono) {
 			quick++
 		}
 	}
 	return quick > len(r.voters)/2
+}
+
+// FasterDisk reports, at the leader, whether a voter has been writing clearly faster for some seconds,
+// and should take over.
+func (r *Replica) FasterDisk(id uint64) bool {
+	v := r.latencies.of(id)
+	return v != nil && v.preferred
 }
 
 // quorumIsAhead reports whether this replica leads, and a quorum of other voters needs at most half as

@@ -83,12 +83,12 @@ type Log struct {
 	// Four locks, always taken in this order, so that no reader waits for a write to
 	// disk and no append waits for a snapshot that is being written.
 
-	upkeep sync.Mutex // held by SaveSnapshot, Install and Compact: one at a time
+	upkeep vfs.Mutex // held by SaveSnapshot, Install and Compact: one at a time
 
-	write   sync.Mutex // guards what follows; held while a frame is written and synced
-	buf     []byte     // the last frame: the next one is made in its place
-	chain   uint32     // behind the last frame
-	lagging bool       // hard is newer than what is on disk
+	write   vfs.Mutex // guards what follows; held while a frame is written and synced
+	buf     []byte    // the last frame: the next one is made in its place
+	chain   uint32    // behind the last frame
+	lagging bool      // hard is newer than what is on disk
 
 	// Read-held while entries or a snapshot are looked for on disk. Whoever takes a file
 	// away holds it first: a reader must never meet the zeros of a recycled segment,

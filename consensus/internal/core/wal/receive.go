@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"sync"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -49,7 +48,7 @@ func (r *SnapshotReader) Offer() (*Offer, error) {
 
 // receipt is the place for the one snapshot that is being received.
 type receipt struct {
-	mu sync.Mutex // guards what follows
+	mu vfs.Mutex // guards what follows
 	in *Incoming
 }
 

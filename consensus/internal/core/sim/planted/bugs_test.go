@@ -63,6 +63,24 @@ var raftBugs = []bug{
 		test: replica + "TestAFollowerAllowsForItsOwnDelay",
 	},
 	{
+		name: "no election waits for a sync",
+		rows: []string{"Election ticks, while a node waits"},
+		file: replica + "replica.go", find: "r.awaitsSync()", with: "!BUG && $0",
+		test: replica + "TestAnElectionOnSlowDisksTakesOneTerm",
+	},
+	{
+		name: "pre-votes disturb a slow election",
+		rows: []string{"A pre-vote at such a node"},
+		file: replica + "election.go", find: "term > r.term", with: "!BUG && $0",
+		test: replica + "TestAnElectionOnSlowDisksTakesOneTerm",
+	},
+	{
+		name: "a transfer does not wait for a slow disk",
+		rows: []string{"A transfer of the leadership to a slow voter"},
+		file: replica + "replica.go", find: "r.continueTransfer()", with: "if !BUG { $0 }",
+		test: replica + "TestATransferOutlastsTheSyncsOfItsTarget",
+	},
+	{
 		name: "a tie never ends",
 		rows: []string{"A pre-vote from a higher ID"},
 		file: replica + "replica.go", find: "r.tie.tick()", with: "if !BUG { $0 }",

@@ -1,0 +1,43 @@
+package nodetest_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/internal/vfs"
+)
+
+func slowSyncs(disk *vfs.Mem, d time.Duration) {
+	disk.Fault(func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync {
+			time.Sleep(d)
+		}
+		return nil
+	})
+}
+
+func TestASlowDiskShowsEverywhereAndCostsNoLock(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 1)
+		h, err := c.Node(1).Mutex("m").Lock(t.Context())
+		require.NoError(t, err)
+		slowSyncs(c.Disk(0), 2*time.Second)
+		time.Sleep(20 * time.Second)
+		_, page := served(t, c.Node(0), "/metrics")
+		require.Contains(t, page, "\nclatter_raft_fsync_seconds 2\n")
+		require.Contains(t, diagnosed(t, c.Node(1)), "warning slow_disk: The disk of n0 takes 2s")
+		require.Equal(t, 1, strings.Count(c.logs[0].String(), "the disk is slow"))
+
+		c.Disk(0).Fault(nil)
+		time.Sleep(10 * time.Second)
+		require.NotContains(t, diagnosed(t, c.Node(1)), "slow_disk")
+		require.True(t, h.Valid())
+	})
+}
