@@ -99,12 +99,17 @@ func (s *scraped) startTask(h workqueue.Handler[string]) {
 	require.NoError(s.t, errorOf(q.Submit(s.t.Context(), "job")))
 }
 
-// expireTasks lets n tasks die in a queue that keeps ten.
-func (s *scraped) expireTasks(n int) {
-	require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitQueueDeadTasks, 10))
+// limitDeadTasks lets nine tasks die, and then sets their limit to each value. It discards the earlier
+// scrapes, so that the deaths themselves raise no alert.
+func (s *scraped) limitDeadTasks(limits ...int64) {
 	q := leaveQueue(s.t, s.client, "troubled", workqueue.Config{})
-	require.NoError(s.t, errorOf(q.SubmitSlice(s.t.Context(), make([]string, n), workqueue.ExpireAfter(time.Second))))
+	require.NoError(s.t, errorOf(q.SubmitSlice(s.t.Context(), make([]string, 9), workqueue.ExpireAfter(time.Second))))
 	s.run(3*scrapeInterval, nil)
+	s.series, s.scrapes = map[string][]string{}, 0
+	for _, limit := range limits {
+		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitQueueDeadTasks, limit))
+		s.run(2*scrapeInterval, nil)
+	}
 }
 
 func (s *scraped) lock(name string) *lock.Hold {
@@ -389,8 +394,8 @@ var alertFaults = []struct {
 		require.NoError(s.t, q.Cron(s.t.Context(), "report", workqueue.Every(10*time.Second), time.Time.String, workqueue.RunOnce))
 		s.run(4*time.Minute, nil)
 	}},
-	{alert: "DeadTasksNearLimit", fault: func(s *scraped) { s.expireTasks(9) }},
-	{alert: "DeadTasksDropped", fault: func(s *scraped) { s.expireTasks(11) }},
+	{alert: "DeadTasksNearLimit", fault: func(s *scraped) { s.limitDeadTasks(10) }},
+	{alert: "DeadTasksDropped", fault: func(s *scraped) { s.limitDeadTasks(5, 100) }},
 	{alert: "TasksFailed", fault: func(s *scraped) {
 		id, err := s.jobs.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))
 		require.NoError(s.t, err)
