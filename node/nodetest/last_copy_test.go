@@ -50,7 +50,9 @@ func TestAStartOnAnIncompleteDirectoryLosesNothing(t *testing.T) {
 				require.NoError(t, vfs.WriteFile(c.Disk(0), path, data))
 			}
 			c.Restart(0)
-			_, err := c.Node(0).KV("").Get(t.Context(), "k")
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, err := c.Node(0).KV("").Get(ctx, "k")
 			require.NoError(t, err, part)
 		})
 	}
