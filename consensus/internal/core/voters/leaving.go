@@ -155,14 +155,11 @@ func (p *Pilot) release(v *View) Step {
 	if met(without(v.voters(), out.ID)) {
 		return p.drop(v, out, why)
 	}
-	// The rest has no quorum while it includes voters that are down, so those go first. A voter
-	// that is only silent may be paused, so it keeps its vote for as long as the leaving node can wait.
-	leaver, _ := v.leaving(&out)
+	// The rest has no quorum while it includes voters that are down, so those go first.
 	for _, s := range v.voters() {
 		n, known := v.node(s.ID)
 		silent := p.seats[s.ID].silent
-		overdue := leaver.Urgent && silent >= 0 && v.Now-silent >= supplanted
-		if !s.Active && (!known || !n.Alive || n.Leaving || n.Sick || overdue) {
+		if !s.Active && (!known || !n.Alive || n.Leaving || silent >= 0 && v.Now-silent >= supplanted) {
 			return p.drop(v, s, fmt.Sprintf("%s, and %s is down", why, s.Name))
 		}
 	}

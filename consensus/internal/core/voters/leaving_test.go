@@ -94,7 +94,7 @@ func TestTargetIsTheLargestSettingOfTheNewestMajority(t *testing.T) {
 	require.Equal(t, 5, Target([]Setting{{3, 1}, {3, 1}, {5, 1}}), "nodes that started together all count")
 }
 
-func TestASilentVoterKeepsItsVoteWhileALeavingOneCanWait(t *testing.T) {
+func TestAPauseDuringALeaveDoesNotLeaveASingleVoter(t *testing.T) {
 	for name, c := range map[string]struct {
 		then   func(*View)
 		voters int
