@@ -92,6 +92,7 @@ func (c *slowCluster) persist(id uint64) bool {
 			c.bring(m)
 		}
 	}
+	c.persist(id) // the next write begins before the loop has heard of this one
 	return true
 }
 
@@ -109,6 +110,18 @@ func TestAnElectionOnSlowDisksTakesOneTerm(t *testing.T) {
 		require.True(t, slices.ContainsFunc(c.ids[1:], func(id uint64) bool { return c.nodes[id].Serving() }), "%v", test)
 		require.Equal(t, term+1, c.nodes[2].Term(), "%v", test)
 	}
+}
+
+func TestACandidateIgnoresThePreVoteOfItsSupporter(t *testing.T) {
+	c := newCluster(t, 5)
+	c.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgVoteResp && m.GetFrom() > 2 }
+	c.nodes[1].Campaign()
+	c.settle()
+	term := c.nodes[1].Term()
+	c.cut[4], c.cut[5] = true, true
+	c.nodes[2].Campaign()
+	c.settle()
+	require.Equal(t, term, c.nodes[1].Term())
 }
 
 func TestACandidateDoesNotWaitForAVoteThatWasLost(t *testing.T) {

@@ -72,7 +72,7 @@ var raftBugs = []bug{
 		name: "pre-votes disturb a slow election",
 		rows: []string{"A pre-vote at such a node"},
 		file: replica + "election.go", find: "term > r.term", with: "!BUG && $0",
-		test: replica + "TestAnElectionOnSlowDisksTakesOneTerm",
+		test: replica + "TestACandidateIgnoresThePreVoteOfItsSupporter",
 	},
 	{
 		name: "a transfer does not wait for a slow disk",
