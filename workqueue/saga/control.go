@@ -79,7 +79,7 @@ func (s *store) resume(ctx context.Context, r *record, parked bool) error {
 	}
 	switch {
 	case err != nil || task == "":
-	case stuck: // if this fails, the dead task expires
+	case stuck: // if this fails, purgeReplaced removes the dead task
 		_, _ = q.Purge(ctx, workqueue.Filter{IDs: []workqueue.TaskID{task}})
 	default: // if this fails, the task wakes at the end of its pause
 		_ = q.RunNow(ctx, task)

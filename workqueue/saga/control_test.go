@@ -118,6 +118,31 @@ func TestRedriveRestoresTheAttemptsAndRemovesTheDeadTask(t *testing.T) {
 	})
 }
 
+func TestARedriveThatTimesOutAfterItsCommitLeavesNoDeadTask(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		sc := script{hooks: map[string]hook{"b": returns(saga.Fail(errDown))}}
+		s, operator := serve(t, n, sc.steps("Fb")...), open(t, n, sc.steps("Fb")...)
+		saga.InterceptWrites(operator, func(ctx context.Context, write func(context.Context) error) error {
+			defer time.Sleep(2 * time.Second)
+			return write(ctx)
+		})
+		requireDead := func(count int) {
+			stats, err := queueOf(t, n).Stats(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, count, stats.Dead)
+		}
+		require.Equal(t, saga.Stuck, execute(t, s, "redriven", "").Status)
+		require.Equal(t, saga.Stuck, execute(t, s, "stuck", "").Status)
+		sc.on("b", nil)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.NoError(t, operator.Redrive(ctx, "redriven"))
+		requireDead(2)
+		time.Sleep(time.Minute)
+		requireDead(1)
+	})
+}
+
 func TestRedriveWorksWhileTheOldTaskIsStillRunning(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *node.Node) {
 		sc := script{hooks: map[string]hook{"F": returns(saga.Fail(errDown)), "-F": returns(saga.Fail(errDown))}}

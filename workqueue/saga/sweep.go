@@ -27,6 +27,27 @@ func (s *store) sweepLoop(ctx context.Context, q *workqueue.Queue[ticket]) {
 		} else if s.sweep(ctx, q) == nil {
 			failed, skipped = stats.Failed, 0
 		}
+		if err == nil && stats.Dead > 0 && stats.Dead <= maxPage {
+			s.purgeReplaced(ctx, q, stats.Dead)
+		}
+	}
+}
+
+// purgeReplaced removes the dead tasks whose runs have a new task, because they would keep the alert for
+// stuck runs on. A redrive leaves one if it times out after its commit, or if the old task still runs.
+// A task stays if the record of its run is missing or cannot be read.
+func (s *store) purgeReplaced(ctx context.Context, q *workqueue.Queue[ticket], dead int) {
+	if stuck, more, err := s.page(ctx, stuckDir, "", dead); err != nil || more || len(stuck) == dead {
+		return
+	}
+	for task, err := range q.List(ctx, workqueue.Filter{States: []string{"dead"}}) {
+		var t ticket
+		if err != nil || task.Payload(&t) != nil {
+			continue
+		}
+		if r, _, err := s.find(ctx, t.ID); err == nil && r.Ticket != t.Ticket {
+			_, _ = q.Purge(ctx, workqueue.Filter{IDs: []workqueue.TaskID{task.ID}}) // the next interval tries again
+		}
 	}
 }
 
