@@ -31,10 +31,9 @@ type cell struct {
 	core, a, b, far *host
 }
 
-// runCell runs one row under one column, and returns the promises that it tested and broke.
-func runCell(t *testing.T, f feature, cond condition) *verdict {
+func newCell(t *testing.T, f feature, cond condition) *cell {
 	c := &cell{
-		verdict: &verdict{broken: map[string]string{}, checked: map[string]bool{}}, feature: f, condition: cond,
+		verdict: newVerdict(), feature: f, condition: cond,
 		core: newHost("core", "127.0.0.1"), a: newHost("app-a", "127.0.0.2"), b: newHost("app-b", "127.0.0.3"), far: newHost("far", "127.0.1.1"),
 	}
 	if f.backups {
@@ -45,6 +44,12 @@ func runCell(t *testing.T, f feature, cond condition) *verdict {
 			h.load = &lagtest.Load{}
 		}
 	}
+	return c
+}
+
+// runCell runs one row under one column, and returns the promises that it tested and broke.
+func runCell(t *testing.T, f feature, cond condition) *verdict {
+	c := newCell(t, f, cond)
 	if cond.earlier != nil {
 		c.inBubble(t, func() { cond.earlier(c) })
 	}
@@ -111,7 +116,9 @@ func (c *cell) progress(d time.Duration) (err error) {
 	since, deadline := c.stamp(), time.Now().Add(d)
 	for _, h := range c.apps() {
 		for _, p := range h.processes {
-			err = cmp.Or(err, poll(deadline, func() error { return p.succeededSince(since) }))
+			if p.verdict == c.verdict { // cells may share their hosts
+				err = cmp.Or(err, poll(deadline, func() error { return p.succeededSince(since) }))
+			}
 		}
 	}
 	return err

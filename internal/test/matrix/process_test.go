@@ -65,6 +65,7 @@ func (p *process) record(began int64, err error) {
 	defer p.mu.Unlock()
 	if p.lastErr = err; err == nil {
 		p.goodAt = began
+		p.successes.Add(1)
 	}
 }
 

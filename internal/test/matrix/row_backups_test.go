@@ -28,6 +28,7 @@ func (c *cell) backupConfig() node.BackupConfig {
 }
 
 func useBackups(name string) program {
+	revisions := map[string]uint64{} // by backup, because a large one takes long to inspect
 	return func(p *process) (step, error) {
 		return func(ctx context.Context, c *call) error {
 			rev, err := p.KV("").Put(ctx, name, []byte(c.id))
@@ -39,12 +40,19 @@ func useBackups(name string) program {
 				if report.Backups == nil {
 					return errors.Join(errors.New("the node uses no store"), err)
 				}
-				file, err := os.Open(filepath.Join(p.backupDir, report.Backups.Newest))
-				if err != nil {
-					return err
+				newest := report.Backups.Newest
+				if revisions[newest] == 0 {
+					file, err := os.Open(filepath.Join(p.backupDir, newest))
+					if err != nil {
+						return err
+					}
+					info, err := node.InspectBackup(file)
+					if err := errors.Join(err, file.Close()); err != nil {
+						return err
+					}
+					revisions[newest] = info.Revision
 				}
-				info, err := node.InspectBackup(file)
-				return errors.Join(err, file.Close(), want(info.Revision >= uint64(rev), "%+v lacks revision %d", report.Backups, rev))
+				return want(revisions[newest] >= uint64(rev), "%+v lacks revision %d", report.Backups, rev)
 			})
 			return nil
 		}, nil

@@ -17,7 +17,7 @@ func init() {
 		promises: promises{
 			"live":   "/livez, /livez/replica, /report and /metrics answer with 200, also without a quorum or the permission monitor.",
 			"ready":  "A node that has been ready stays ready while it reaches a quorum.",
-			"scrape": "A scrape takes up to 2 s.",
+			"scrape": "A scrape takes up to 2 s, and 3 s longer if the quorum is lost while it reads more than 100 queues.",
 		},
 	})
 }
@@ -32,10 +32,14 @@ func useProbes(string) program {
 				return w
 			}
 			for _, path := range []string{"/livez", "/livez/replica", "/report", "/metrics"} {
+				limit := 2 * time.Second
+				if path == "/metrics" && c.manyQueues && c.mayRepeat() {
+					limit += 3 * time.Second
+				}
 				began := time.Now()
 				w := get(path)
 				c.check("live", w.Code == http.StatusOK || p.stopping(), "%s: %s", path, w.Body)
-				c.check("scrape", time.Since(began) <= 2*time.Second, "%s took %v", path, time.Since(began))
+				c.check("scrape", time.Since(began) <= limit, "%s took %v", path, time.Since(began))
 			}
 			w := get("/readyz")
 			noQuorum := strings.Contains(w.Body.String(), "no quorum")

@@ -15,7 +15,9 @@ import (
 
 // A verdict collects the broken promises of one cell.
 type verdict struct {
-	stamps atomic.Int64
+	stamps     atomic.Int64
+	successes  atomic.Int64 // of steps
+	manyQueues bool         // the cluster has more queues than a report lists
 
 	mu           sync.Mutex
 	broken       map[string]string // the first evidence for each promise
@@ -25,6 +27,8 @@ type verdict struct {
 	lostFrom     int64 // a restore may undo the writes between these stamps
 	lostTo       int64
 }
+
+func newVerdict() *verdict { return &verdict{broken: map[string]string{}, checked: map[string]bool{}} }
 
 // An expectation is a test that must pass at the end because of a call between two stamps.
 type expectation struct {

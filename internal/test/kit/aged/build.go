@@ -25,6 +25,9 @@ const (
 // build. Build never decodes that state, so it also works in a build that cannot.
 func Build(clusterVersion int) (*machine.Machine, error) { return build(clusterVersion, false) }
 
+// BuildThin is [Build] with fewer of the records that only fill their sections.
+func BuildThin(clusterVersion int) (*machine.Machine, error) { return build(clusterVersion, true) }
+
 func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 	b := &builder{m: machine.New(), version: clusterVersion, thin: thin, index: 1, wall: Written.Add(-time.Hour).UnixNano()}
 	if clusterVersion >= version.Fifth {

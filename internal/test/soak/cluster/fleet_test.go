@@ -50,10 +50,7 @@ func TestFleetKeepsItsStateWithoutDirectories(t *testing.T) {
 	kept := slices.Concat(saved, f.journal()[crash:])
 	requireNoRepeats(t, kept, "count")
 	tasks := values(kept, "submitted")
-	f.await("every acknowledged task", func() bool {
-		handled := values(f.journal(), "handled")
-		return !slices.ContainsFunc(tasks, func(id string) bool { return !slices.Contains(handled, id) })
-	})
+	f.awaitHandled(tasks)
 	f.stop(syscall.SIGTERM, 3)
 	all := f.journal()
 	requireNoRepeats(t, all, "submitted")
@@ -169,5 +166,12 @@ func (f *fleet) awaitBackup() {
 	old := list()
 	f.await("a backup", func() bool {
 		return slices.ContainsFunc(list(), func(name string) bool { return !slices.Contains(old, name) })
+	})
+}
+
+func (f *fleet) awaitHandled(tasks []string) {
+	f.await("every acknowledged task", func() bool {
+		handled := values(f.journal(), "handled")
+		return !slices.ContainsFunc(tasks, func(id string) bool { return !slices.Contains(handled, id) })
 	})
 }

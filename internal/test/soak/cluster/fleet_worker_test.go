@@ -25,6 +25,10 @@ import (
 const instanceArg = "fleet-instance"
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == outageArg {
+		must(runOutageInstance())
+		return
+	}
 	if len(os.Args) != 2 || os.Args[1] != instanceArg {
 		os.Exit(m.Run())
 	}
