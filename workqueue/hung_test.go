@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func retryAtOnce(int, error) time.Duration { return 0 }
@@ -59,4 +61,42 @@ func TestAHungHandlerIsReplacedUntilItReturns(t *testing.T) {
 		require.Equal(t, []int{2, 2}, []int{q.executor.WorkerCount(), q.executor.Capacity()})
 		requireEnd(t, q, submitLoad(t, q, 0), "done", 1)
 	})
+}
+
+func TestTasksThatKeepHangingNeitherDieNorStopTheirQueue(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	for _, batches := range []bool{false, true} {
+		inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
+			const tasks = 100
+			stall, end := context.WithCancel(t.Context())
+			defer end()
+			call := func(task *Task[load]) error {
+				if task.Payload.N == 0 {
+					<-stall.Done()
+				}
+				return nil
+			}
+			q, err := Open[load](nodes[0], "q", Config{Mode: mode, Timeout: time.Second, Backoff: func(int, error) time.Duration { return 10 * time.Second }})
+			require.NoError(t, err)
+			go func() {
+				if batches {
+					_ = q.HandleBatch(t.Context(), func(_ context.Context, b []*BatchTask[load]) error { return call(b[0].Task) }, Batch{Size: 1}, Workers{N: tasks})
+				} else {
+					_ = q.Handle(t.Context(), func(_ context.Context, task *Task[load]) error { return call(task) }, Workers{N: tasks})
+				}
+			}()
+			_, err = q.SubmitSlice(t.Context(), make([]load, tasks))
+			require.NoError(t, err)
+			pass(6 * time.Minute)
+			require.Less(t, q.executor.WorkerCount(), 1024+2*tasks)
+			requireEnd(t, q, submitLoad(t, q, 1), "done", 1)
+
+			end()
+			pass(15 * time.Second)
+			s, err := q.Stats(t.Context())
+			require.NoError(t, err)
+			require.Zero(t, s.Ready+s.Scheduled+s.Retry+s.Running+s.Dead, "%+v", s)
+		})
+	}
 }

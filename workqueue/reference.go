@@ -13,9 +13,10 @@
 // Attempt 2.
 //
 // A handler is hung if it has not returned one Lease after a timeout, a cancellation or a lost claim
-// ended its context. An extra worker takes its place until it returns. A Handle call gets up to 1,024
-// of them, or three times its workers if that is more. After a timeout, a durable attempt fails, and counts
-// towards MaxAttempts like any other. A volatile task stays with its handler. The tasks
+// ended its context. An extra worker takes its place until it returns. A Handle call gets up to 2,048
+// of them, or more if it has over 341 workers. After a timeout, a durable attempt fails, and counts
+// towards MaxAttempts like any other. While 1,024 handlers of a queue hang on a node, that node
+// postpones the tasks that have three of them. A volatile task stays with its handler. The tasks
 // of a hung batch are retried one by one on that node.
 //
 // A limit of 1 also holds for a hung handler. With a Workers.N of 1 it gets no extra worker, and under

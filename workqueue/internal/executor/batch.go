@@ -96,7 +96,7 @@ func (w *worker) begin(jobs []*Job) *Batch {
 	w.batch.Store(b) // before Begin, so that CancelRunning finds every attempt that has begun
 	for i := range b.attempts {
 		a := &b.attempts[i]
-		ctx, release, ok := w.executor.Source.Begin(a.ctx, a.job)
+		ctx, release, ok := w.executor.begin(a.ctx, a.job)
 		if !ok {
 			a.cancel(nil)
 			continue

@@ -12,10 +12,15 @@ import (
 // A handler is hung if it has not returned one Lease after its context ended. A goroutine cannot be
 // stopped, so its pool gets an extra worker until the handler returns. blocking.go has the exceptions.
 
-// A pool gets up to maxExtraWorkers extra workers, or extraPerWorker for each of its own if that is more.
 const (
-	maxExtraWorkers = 1024
-	extraPerWorker  = 3
+	// openExtraWorkers is how many extra workers of a queue any attempts may take. Retrying up to there
+	// lets a task outlive calls that never return, and lets one that always hangs reach MaxAttempts.
+	openExtraWorkers = 1024
+
+	// A pool gets reservedExtraWorkers more, or maxHungPerTask for each of its own workers if that is more.
+	// They are kept for tasks with fewer than maxHungPerTask hung handlers.
+	reservedExtraWorkers = 1024
+	maxHungPerTask       = 3
 )
 
 // hang is the state of a hung handler. Executor.mu guards it.
@@ -66,6 +71,19 @@ func (x *Executor) giveUp(ctx context.Context, j *Job) {
 	v := Classify(ctx, x.Options, j, queuetype.ErrTimeout)
 	x.record(ctx, j, &v)
 	x.Source.End(j, v)
+}
+
+// begin is Source.Begin, but postpones a task that keeps hanging once extra workers are scarce. That
+// costs the task no attempt, because a stalled server makes healthy tasks hang too.
+func (x *Executor) begin(ctx context.Context, j *Job) (context.Context, context.CancelFunc, bool) {
+	if !x.Options.Durable || x.extra.Load() < openExtraWorkers || x.HungHandlers(j.ID) < maxHungPerTask {
+		return x.Source.Begin(ctx, j)
+	}
+	delay := max(backoff(x.Options, max(int(j.Failed), 1), queuetype.ErrTimeout), time.Second)
+	x.warn("postponed", j, "a task is postponed because too many handlers hang on this node; check what they wait for, or restart the node",
+		"its earlier attempts ignored their context and still run", "retry_in", delay)
+	x.Source.End(j, Outcome{End: Snooze, Delay: delay})
+	return nil, nil, false
 }
 
 // WatchCancelled watches the handler of a job whose context has just ended while the node keeps the
@@ -152,7 +170,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 
 // addExtra starts one more worker, unless the pool has stopped or is at its limit. Executor.mu is held.
 func (p *pool) addExtra() bool {
-	if p.stopped() || p.extra >= max(maxExtraWorkers, extraPerWorker*p.size) {
+	if p.stopped() || p.extra >= openExtraWorkers+max(reservedExtraWorkers, maxHungPerTask*p.size) {
 		return false
 	}
 	x, w := p.executor, newWorker(p)

@@ -230,7 +230,7 @@ func (w *worker) ended() {
 // attempt runs the handler once; false: the task is ours no more.
 func (w *worker) attempt(ctx context.Context, j *Job) bool {
 	x := w.executor
-	ctx, cancel, ok := x.Source.Begin(ctx, j)
+	ctx, cancel, ok := x.begin(ctx, j)
 	if !ok {
 		return false
 	}
