@@ -21,6 +21,28 @@ func slowSyncs(disk *vfs.Mem, d time.Duration) {
 	})
 }
 
+func TestReadsDoNotWaitForTheSlowDiskOfAFollower(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 3)
+		follower := (c.leader() + 1) % 3
+		slowSyncs(c.Disk(follower), 450*time.Millisecond)
+		defer c.Disk(follower).Fault(nil)
+		var took time.Duration
+		for range 10 {
+			rev, err := c.Node(c.leader()).KV("").Put(t.Context(), "k", nil)
+			require.NoError(t, err)
+			began := time.Now()
+			e, err := c.Node(follower).KV("").Get(t.Context(), "k")
+			took = time.Since(began)
+			require.NoError(t, err)
+			require.Equal(t, rev, e.Rev)
+		}
+		require.Less(t, took, 100*time.Millisecond, "in fake time")
+	})
+}
+
 func TestASlowDiskShowsEverywhereAndCostsNoLock(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()

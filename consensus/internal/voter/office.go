@@ -87,7 +87,7 @@ func (v *Voter) tick(n int) {
 			l.rep.Tick()
 		}
 	}
-	v.warnOfSlowDisk()
+	v.noteSlowDisk()
 	v.publish()
 }
 

@@ -309,7 +309,12 @@ func (v *Voter) read(ctx context.Context, r *reading) error {
 
 // Query makes a linearizable read. It reuses readings that were answered. The reader may still look
 // at the sink of one, so that field is never written.
+//
+// A follower applies only what it has synced, so on a slow disk it leaves the read to the leader.
 func (v *Voter) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	if v.slowDisk.Load() && v.office() == nil {
+		return command.Result{}, protocol.ErrStopped
+	}
 	r, _ := v.spareReads.Get().(*reading)
 	if r == nil {
 		r = &reading{done: make(chan error, 1)}

@@ -41,10 +41,12 @@ func (v *Voter) SyncTime() time.Duration {
 	return v.stall.typical()
 }
 
-// warnOfSlowDisk logs a sync time that the scheduling delay does not explain. The loop calls it.
-func (v *Voter) warnOfSlowDisk() {
-	took := v.SyncTime()
-	if took < lag.SlowDisk+v.diskAllowance() || time.Since(v.loop.warnedOfDisk) < syncMemory {
+// noteSlowDisk records and logs a sync time that the scheduling delay does not explain. The loop calls it.
+func (v *Voter) noteSlowDisk() {
+	took, allowance := v.SyncTime(), v.diskAllowance()
+	slow := took >= lag.SlowDisk+allowance
+	v.slowDisk.Store(slow || v.stall.age() > v.pace.DiskStall+allowance)
+	if !slow || time.Since(v.loop.warnedOfDisk) < syncMemory {
 		return
 	}
 	v.loop.warnedOfDisk = time.Now()
