@@ -54,17 +54,13 @@ func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	case lag <= wallSlack:
 	case max(lag, r.Leap)-min(lag, r.Leap) < wallSlack:
 		// The clock is back where it was before the last leap, which therefore was no outage.
-		r.Adjust(m.clock, 0, lead)
+		m.setWallBack(lead)
 		if lag > r.LeapUndid {
 			m.tasks.CorrectClock(r.LeapID, lag-r.LeapUndid, m.now())
 		}
-		r.SetBack = table.Later(r.SetBack, r.LeapUndid)
 		r.Leap, r.LeapUndid, r.LeapID = 0, 0, 0
 	case r.BehindSince != 0 && s.Clock-r.BehindSince >= wallPatience:
-		r.Adjust(m.clock, 0, lead)
-		if m.ClusterVersion >= version.Fifth {
-			r.SetBack = table.Later(r.SetBack, lag)
-		}
+		m.setWallBack(lead)
 	default:
 		if r.BehindSince == 0 {
 			r.BehindSince = max(s.Clock, 1)
@@ -73,6 +69,15 @@ func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	}
 	r.BehindSince = 0
 	return jump
+}
+
+// setWallBack takes a wall clock that is behind as correct. lead is negative. From cluster version 5 on the
+// step is remembered, because that clock may be the wrong one after all.
+func (m *Machine) setWallBack(lead int64) {
+	m.Real.Adjust(m.clock, 0, lead)
+	if m.ClusterVersion >= version.Fifth {
+		m.Real.SetBack = table.Later(m.Real.SetBack, uint64(-lead))
+	}
 }
 
 // catchUp follows a wall clock that is ahead of real time by lead, and returns the part that did not

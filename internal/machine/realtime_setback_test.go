@@ -32,6 +32,7 @@ func TestCorrectingASlowClockCountsNoPeriodTwice(t *testing.T) {
 		"corrected in two steps":     {func(r *timedRig) { behind(r); r.elect(20 * day); r.elect(10 * day) }, month + time.Hour, time.Hour},
 		"set back twice":             {func(r *timedRig) { behind(r); behind(r); r.elect(2 * month) }, 2 * (month + time.Hour), 2 * time.Hour},
 		"leaders take turns":         {func(r *timedRig) { behind(r); r.elect(month); r.elect(-month); r.elect(month) }, 2*month + time.Hour, time.Hour},
+		"behind by the last outage":  {func(r *timedRig) { r.elect(day); r.elect(-day); r.elect(day) }, 2 * day, day},
 		"outage while behind":        {func(r *timedRig) { behind(r); r.elect(day) }, day + time.Hour, day + time.Hour},
 		"outage after a correction":  {func(r *timedRig) { behind(r); r.elect(month); r.elect(month) }, 2*month + time.Hour, month + time.Hour},
 		"backup while behind":        {func(r *timedRig) { behind(r); move(r, month) }, month + time.Hour, time.Hour},

@@ -29,7 +29,7 @@ type RealClock struct {
 	LeapID command.TaskID
 
 	// From cluster version 5 on: how far the expected wall clock was set back to follow a clock that
-	// stayed behind, and the part of Leap that only undid such a step.
+	// was behind, and the part of Leap that only undid such a step.
 	SetBack, LeapUndid uint64
 }
 

@@ -31,12 +31,12 @@ func BuildThin(clusterVersion int) (*machine.Machine, error) { return build(clus
 func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 	b := &builder{m: machine.New(), version: clusterVersion, thin: thin, index: 1, wall: Written.Add(-time.Hour).UnixNano()}
 	if clusterVersion >= version.Fifth {
-		b.wall -= int64(time.Hour) - 4*jump // what slowClock adds
+		b.wall -= int64(b.bulk(corrections)) * jump // clockJumps adds it again
 	}
 	for _, step := range []func(){
 		b.bootstrap,
 		b.restore, // early, because it replaces most tables
-		b.slowClock, b.clockJumps,
+		b.clockJumps,
 		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
 		b.keys, b.counters, b.onceKeys, b.limiters,
 		b.queues, b.tasks, b.lostTasks, b.suspectTasks, b.deadLetters, b.fairTasks, b.groups, b.openSweeps, b.supersededTask, b.schedules,

@@ -66,18 +66,16 @@ func (b *builder) arrival() {
 // jump is a step of the wall clock that is too large to pass for skew.
 const jump = int64(61 * time.Second)
 
-// slowClock sets the wall clock back for long enough that it is taken as correct.
-func (b *builder) slowClock() {
-	if b.version >= version.Fifth {
-		b.stepWall(-4 * jump)
-		b.wait(time.Hour)
-		b.stepWall(0)
-	}
-}
+const corrections = 12_000
 
 // clockJumps sets the wall clock forward and back again, which is stored as a correction each time.
 func (b *builder) clockJumps() {
-	for range b.bulk(12_000) {
+	if b.version >= version.Fifth { // without a much larger step back, each jump would only undo the return before it
+		b.stepWall(20 * jump)
+		b.stepWall(-20 * jump)
+		defer b.stepWall(int64(b.bulk(corrections)) * jump) // undoes all those returns
+	}
+	for range b.bulk(corrections) {
 		b.jumpAndReturn()
 	}
 }
@@ -113,7 +111,7 @@ func (b *builder) correctedTasks() {
 func (b *builder) wrongClock() {
 	b.stepWall(jump)
 	if b.version >= version.Fifth {
-		b.stepWall(3 * jump) // undoes most of slowClock
+		b.stepWall(20 * jump) // undoes most of the steps back
 	}
 	b.stepWall(-5 * jump)
 }
