@@ -26,12 +26,17 @@ func TestReadsDoNotWaitForTheSlowDiskOfAFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newLoadedCluster(t, 3)
-		follower := (c.leader() + 1) % 3
+		s, err := c.Node(0).Status(t.Context())
+		require.NoError(t, err)
+		follower := 0
+		if s.Leader == c.Node(0).Name() {
+			follower = 1
+		}
 		slowSyncs(c.Disk(follower), 450*time.Millisecond)
 		defer c.Disk(follower).Fault(nil)
 		var took time.Duration
 		for range 10 {
-			rev, err := c.Node(c.leader()).KV("").Put(t.Context(), "k", nil)
+			rev, err := c.Node(2).KV("").Put(t.Context(), "k", nil)
 			require.NoError(t, err)
 			began := time.Now()
 			e, err := c.Node(follower).KV("").Get(t.Context(), "k")

@@ -10,9 +10,9 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
-	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -84,8 +84,15 @@ func (s *Store) Load() (Identity, error) {
 // checkNoLog returns an error if the directory has log files. No crash leaves them without the identity
 // file, because that is written first.
 func (s *Store) checkNoLog(identity string) error {
-	found, err := wal.HasFiles(s.FS, s.LogDir())
-	if err != nil || !found {
+	names, err := s.FS.List(s.LogDir())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	// The suffixes are those of package wal, which this package must not import.
+	isLog := func(name string) bool {
+		return slices.Contains([]string{".wal", ".snap", ".retired"}, filepath.Ext(name))
+	}
+	if err != nil || !slices.ContainsFunc(names, isLog) {
 		return err
 	}
 	return outcome.NewDamagedError(identity, 0, "the file is missing", fmt.Errorf(

@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 // A retired log belongs to a Raft ID that the directory had earlier. It never takes part in Raft again,
@@ -183,15 +181,4 @@ func DropRetired(opts Options, inUse bool) error {
 		return err
 	}
 	return plain.remove()
-}
-
-// HasFiles reports whether a directory has a segment or a snapshot of any log, retired or not.
-func HasFiles(fsys vfs.FS, dir string) (bool, error) {
-	names, err := fsys.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return slices.ContainsFunc(names, func(name string) bool {
-		return slices.Contains([]string{segmentSuffix, snapshotSuffix, retiredSuffix}, filepath.Ext(name))
-	}), err
 }
