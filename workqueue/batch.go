@@ -19,7 +19,7 @@ type Batch struct {
 // BatchHandler runs one attempt of each task; there is at least one. Its error, or its panic, applies
 // as that of a [Handler] does to every task that has no outcome from [BatchTask.SetOutcome]. A task's
 // last retry is a batch of one, so with MaxAttempts above 1 a bad task does not use up all attempts of others.
-// A task that has lost two workers also runs alone, and so does one whose earlier batch still hangs.
+// A durable task that has lost two workers also runs alone, and so does one whose earlier batch still hangs.
 //
 // ctx ends after the shortest [Timeout] among the tasks, counted from the call. It also ends when a
 // claim is lost, when all tasks are cancelled, and when the workers must stop. A task that fails after

@@ -25,7 +25,7 @@
 //
 // # Dead tasks
 //
-// A [Deadline] also applies after a failed attempt, a snooze or a crashed worker. A task that misses it
+// A [Deadline] also applies after a failed attempt, a snooze or a lost worker. A task that misses it
 // has the error "deadline". Stats.Dead includes such tasks, but they never displace other dead tasks.
 //
 // A dead task keeps its payload, so [Queue.Redrive] can run that of a [Debounce] after a later one.

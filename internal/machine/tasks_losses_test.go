@@ -96,3 +96,26 @@ func TestASuspectHoldsUpOthersOnlyDuringItsProbation(t *testing.T) {
 	}
 	require.Zero(t, taskOf(t, r.m, ids[0]).Crashes, "the long probation has cleared it")
 }
+
+func TestFindingACulpritEndsTheProbationOfOthers(t *testing.T) {
+	t.Parallel()
+	r := newTimedRig(t, version.Fifth)
+	var ids []command.TaskID
+	for range 4 {
+		ids = append(ids, r.submit("q", command.TaskSpec{}))
+	}
+	r.loseThreeWorkers(ids...)
+	r.process("d", 1)
+	r.startAll(ids...)
+	r.loseSession()
+	r.process("d", 2)
+	r.startAll(ids...)
+	require.EqualValues(t, 3, r.stats("q").Running)
+
+	r.pass(time.Second)
+	r.loseSession()
+	r.process("d", 3)
+	r.startAll(ids...)
+	r.pass(time.Minute)
+	require.EqualValues(t, 1, r.stats("q").Running, "another crash leads to the long probation")
+}

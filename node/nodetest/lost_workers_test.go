@@ -25,15 +25,20 @@ type exportFleet struct {
 	crash chan struct{}
 }
 
+func newExportFleet(t *testing.T, mode workqueue.Mode) *exportFleet {
+	f := &exportFleet{t: t, cfg: workqueue.Config{Mode: mode}, crash: make(chan struct{}, 8)}
+	f.Cluster = nodetest.New(t, 2, nodetest.Configure(func(i int, c *node.Config) {
+		c.Join, c.Expect, c.NonVoter = c.Join[:1], 1-i, i == 1
+	}))
+	f.queue = f.open(0)
+	return f
+}
+
 func withExportFleet(t *testing.T, test func(*testing.T, *exportFleet)) {
 	for name, mode := range map[string]workqueue.Mode{"durable": workqueue.Durable, "volatile": workqueue.Volatile} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := &exportFleet{t: t, cfg: workqueue.Config{Mode: mode}, crash: make(chan struct{}, 1)}
-				f.Cluster = nodetest.New(t, 2, nodetest.Configure(func(i int, c *node.Config) {
-					c.Join, c.Expect, c.NonVoter = c.Join[:1], 1-i, i == 1
-				}))
-				f.queue = f.open(0)
+				f := newExportFleet(t, mode)
 				f.work()
 				test(t, f)
 			})
@@ -135,6 +140,78 @@ func TestATaskThatCrashesItsWorkersDiesWithoutItsNeighbors(t *testing.T) {
 			require.Contains(t, info.Err, "its worker was lost")
 		})
 	}
+}
+
+func TestNeighborsRunAgainSoonAfterTheTasksThatCrashWorkersAreDead(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	withExportFleet(t, func(t *testing.T, f *exportFleet) {
+		f.submit(0, 10*time.Second, 0, 10*time.Second, 0, 0, 0, 0)
+		for crashes, dead := 1, 0; dead < 2; crashes++ {
+			require.LessOrEqual(t, crashes, 5+3)
+			select {
+			case <-f.crash:
+			case <-time.After(15 * time.Minute):
+				t.Fatal("a task neither runs nor is dead")
+			}
+			f.Crash(1)
+			time.Sleep(15 * time.Second)
+			for len(f.crash) > 0 { // both may have asked for this crash
+				<-f.crash
+			}
+			f.Restart(1)
+			f.work()
+			time.Sleep(8 * time.Second)
+			s, err := f.queue.Stats(t.Context())
+			require.NoError(t, err)
+			dead = s.Dead
+		}
+		f.requireAfter(7*time.Second, 6, 2)
+		require.Empty(t, f.crash)
+	})
+}
+
+func TestATaskDoesNotStartAgainAfterItsDeadline(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	withExportFleet(t, func(t *testing.T, f *exportFleet) {
+		for _, d := range []time.Duration{10 * time.Second, time.Minute} {
+			_, err := f.queue.Submit(t.Context(), 0, workqueue.ExpireAfter(d))
+			require.NoError(t, err)
+		}
+		f.requireAfter(15*time.Second, 2, 0)
+		f.Isolate(1)
+		time.Sleep(20 * time.Second)
+		f.Heal()
+		f.requireAfter(15*time.Second, 1, 1)
+	})
+}
+
+func TestVolatileBatchesAreFullAgainAfterPartitions(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newExportFleet(t, workqueue.Volatile)
+		var running atomic.Int64
+		q := f.open(1)
+		go func() {
+			_ = q.HandleBatch(t.Context(), func(ctx context.Context, tasks []*workqueue.BatchTask[time.Duration]) error {
+				running.Add(int64(len(tasks)))
+				defer running.Add(-int64(len(tasks)))
+				<-ctx.Done()
+				return context.Cause(ctx)
+			}, workqueue.Batch{Size: 8, Wait: time.Second}, workqueue.Workers{N: 2})
+		}()
+		f.submit(make([]time.Duration, 16)...)
+		f.requireAfter(15*time.Second, 16, 0)
+		for outage := range 3 {
+			f.Isolate(1)
+			time.Sleep(20 * time.Second)
+			f.Heal()
+			time.Sleep(15 * time.Second)
+			require.EqualValues(t, 16, running.Load(), "after outage %d", outage+1)
+		}
+	})
 }
 
 func TestBatchesAreFullAgainAfterLossesOfQuorum(t *testing.T) {

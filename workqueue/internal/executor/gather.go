@@ -8,6 +8,10 @@ import (
 // deadlineMargin is how long before a task's deadline its batch starts, if there is that much time.
 const deadlineMargin = time.Second
 
+// lostWait limits Batch.Wait for a volatile task that has lost two workers. Only its origin knows whether
+// those were outages. If not, the task may be on probation, and has to start well within a second.
+const lostWait = 100 * time.Millisecond
+
 // gather waits for the jobs of the next batch, and returns nil when the pool stops. One worker of a
 // pool gathers at a time, so that several do not each fill a part of a batch.
 func (w *worker) gather() []*Job {
@@ -46,12 +50,9 @@ func (w *worker) fill() []*Job {
 	defer func() { w.due, w.overdue = nil, false }()
 	for j := first; len(jobs) < size; jobs = append(jobs, j) {
 		w.weigh(size, len(jobs))
-		if j.Deadline != 0 {
-			left := time.Until(time.Unix(0, j.Deadline))
-			if wait := left - min(left/2, deadlineMargin); wait < time.Until(due) {
-				due = time.Now().Add(wait)
-				timer.Reset(wait)
-			}
+		if wait := w.longestWait(j); wait < w.pool.batch.Wait && wait < time.Until(due) {
+			due = time.Now().Add(wait)
+			timer.Reset(wait)
 		}
 		var ready [1]*Job
 		if x.Pull(ready[:]) > 0 { // it joins even a batch that is due
@@ -69,11 +70,27 @@ func (w *worker) fill() []*Job {
 	return jobs
 }
 
+// longestWait returns how long a job may wait for its batch to fill.
+func (w *worker) longestWait(j *Job) time.Duration {
+	wait := w.pool.batch.Wait
+	if !w.executor.Options.Durable && lostTwice(j) {
+		wait = min(wait, lostWait)
+	}
+	if j.Deadline != 0 {
+		left := time.Until(time.Unix(0, j.Deadline))
+		wait = min(wait, left-min(left/2, deadlineMargin))
+	}
+	return wait
+}
+
+func lostTwice(j *Job) bool { return j.Attempt-1-j.Failed >= 2 }
+
 // runsAlone reports whether a job must be a batch of its own, because only then does its next failure
-// point at it. That applies after two lost workers, while an earlier attempt hangs, and to the last retry.
+// point at it. That applies to a durable task after two lost workers, while an earlier attempt hangs, and
+// to the last retry.
 func (x *Executor) runsAlone(j *Job) bool {
-	lost, last := j.Attempt-1-j.Failed, j.Failed > 0 && int(j.Failed)+1 >= j.EffectiveLimits(&x.Options).Attempts
-	return lost >= 2 && !cleared(j) || last || x.HungHandlers(j.ID) > 0
+	last := j.Failed > 0 && int(j.Failed)+1 >= j.EffectiveLimits(&x.Options).Attempts
+	return x.Options.Durable && lostTwice(j) && !cleared(j) || last || x.HungHandlers(j.ID) > 0
 }
 
 // cleared reports whether the job's owner knows that its lost workers no longer count, as after outages.

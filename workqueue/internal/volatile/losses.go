@@ -36,6 +36,8 @@ type losses struct {
 	since     time.Time       // of the last hand-over or loss
 	longest   time.Duration   // from hand-over to loss, of all attempts but the first
 	uncharged bool            // the first loss was shared, so record.crashes does not include it
+	shared    bool            // at least one loss was shared
+	excused   bool            // see excuse
 }
 
 // withheld reports whether the task dies unless one of its absent thieves returns.
@@ -50,13 +52,16 @@ func (s *shard) clearLosses(r *record) {
 // lost runs the tasks of a thief again, as their next attempts. The lane is locked.
 func (v *Queue) lost(l *lane, kind lossKind) {
 	alone, ambiguous := len(l.out) == 1, v.lostBefore(l) > 1
+	culpritFound := false
 	for number, r := range l.out {
 		delete(l.out, number)
 		sh := v.shard(number)
 		sh.mu.Lock()
 		var next *executor.Job
 		if r.lane == l {
+			ls := sh.losses[r]
 			next = v.blame(sh, r, kind, alone, ambiguous)
+			culpritFound = culpritFound || ls != nil && ls.shared && (r.withheld() || r.state == isDead)
 		}
 		sh.mu.Unlock()
 		if next != nil {
@@ -64,6 +69,25 @@ func (v *Queue) lost(l *lane, kind lossKind) {
 		}
 	}
 	l.chunk, l.answer, l.jobs, l.parcels, l.suspect = nil, nil, nil, nil, nil
+	if culpritFound {
+		v.excuse()
+	}
+}
+
+// excuse spares the tasks that shared losses their probation, because another one has been found to crash
+// workers. They stay one loss short of a long probation, so that a second culprit is found soon.
+func (v *Queue) excuse() {
+	for i := range v.shards {
+		sh := &v.shards[i]
+		sh.mu.Lock()
+		for r, ls := range sh.losses {
+			if ls.shared && r.crashes >= maxCrashes-1 && !r.withheld() {
+				r.suspect, r.crashes, ls.excused = false, maxCrashes-2, true
+			}
+		}
+		sh.mu.Unlock()
+	}
+	v.surplus()
 }
 
 // lostBefore counts the thief's tasks that have lost a worker before. The lane is locked.
@@ -100,6 +124,8 @@ func (v *Queue) blame(sh *shard, r *record, kind lossKind, alone, ambiguous bool
 		ls = &losses{since: time.Now(), uncharged: !alone}
 		sh.losses[r] = ls
 	}
+	ls.excused = ls.excused && time.Since(ls.since) < 2*ls.longest // a much later loss has another cause
+	ls.shared = ls.shared || !alone
 	identified := alone || r.suspect && (!ambiguous || r.crashes >= maxCrashes)
 	ls.last, ls.longest, ls.since = thief.peer, max(ls.longest, time.Since(ls.since)), time.Now()
 	if r.crashes < math.MaxUint8 {
@@ -183,7 +209,7 @@ func (s *shard) endAbsences(r *record, peers map[string]executor.Peer) (returned
 func (v *Queue) noteHandOver(sh *shard, r *record, now time.Time) {
 	probation := minProbation
 	if ls := sh.losses[r]; ls != nil {
-		if ls.since = now; r.crashes >= maxCrashes {
+		if ls.since = now; r.crashes >= maxCrashes || ls.excused {
 			probation += 2 * ls.longest
 		}
 	}
@@ -207,7 +233,7 @@ func (v *Queue) reviewProbation(l *lane) {
 	case l.out[r.number] != r || !r.suspect:
 	case time.Now().Before(l.probationEnd):
 		return
-	case r.crashes >= maxCrashes:
+	case r.crashes >= maxCrashes || sh.losses[r] != nil && sh.losses[r].excused:
 		sh.clearLosses(r)
 	default:
 		r.suspect = false

@@ -266,6 +266,7 @@ func (q *queue) capped() bool {
 // claim makes w the one that works on x. It is the only place where a claim begins (T1).
 func (t *Table) claim(a *table.Step, x *task, w *worker) {
 	x.changing()
+	t.excuse(x)
 	t.claims = command.Token(a.NextAfter(uint64(t.claims)))
 	x.claim = t.claims
 	x.attempt++

@@ -316,6 +316,10 @@ func (b *blame) Fields(k *codec.Coder) {
 // acquit forgets which losses were counted against a task.
 func (t *Table) acquit(x *task) {
 	t.forgetLosses(x)
+	t.forgetBlames(x)
+}
+
+func (t *Table) forgetBlames(x *task) {
 	if x.crashes > 0 {
 		t.blames = slices.DeleteFunc(t.blames, func(b blame) bool { return b.task == x.id })
 	}

@@ -14,6 +14,9 @@ import (
 func (t *Table) Fields(k *codec.Coder) {
 	k.Uint64((*uint64)(&t.claims))
 	codec.List(k, &t.blames)
+	if k.Has(version.Fifth) {
+		k.ClusterTime(&t.culpritFound)
+	}
 	if !k.Reading {
 		t.write(k)
 		return

@@ -31,6 +31,8 @@ type losses struct {
 	longest   uint64 // ns from claim to loss, of all attempts but the first
 	uncharged bool   // the first loss was shared, so task.crashes does not include it
 	ambiguous bool   // see noteOtherCauses
+	shared    bool   // at least one loss was shared
+	excused   bool   // see excuse
 }
 
 // absence is a loss that may turn out to be an outage.
@@ -53,6 +55,8 @@ func (l *losses) Fields(k *codec.Coder) {
 	k.Uint64(&l.longest)
 	k.Bool(&l.uncharged)
 	k.Bool(&l.ambiguous)
+	k.Bool(&l.shared)
+	k.Bool(&l.excused)
 	for i, n := 0, k.Count(len(l.absences)); i < n && k.Err == nil; i++ {
 		if k.Reading {
 			l.absences = append(l.absences, &absence{})
@@ -102,14 +106,19 @@ func (x *task) withheld() bool {
 // chargeLoss takes a task from a worker that is gone, from version 5 on. The loss can kill the task only
 // if it points at no other: the task was alone there, or on probation.
 func (t *Table) chargeLoss(a *table.Step, x *task, o *owner, alone bool) {
+	if x.rank == lost && !alone {
+		t.excuse(x)
+	}
 	again, l := x.rank <= lost, x.losses()
 	if l == nil {
 		l = &losses{since: a.Clock, uncharged: again || !alone}
 		x.logged().losses = l
 	}
 	identified := alone || x.rank == suspects && (!l.ambiguous || x.crashesLeft() <= 0)
-	l.longest = max(l.longest, a.Clock-min(l.since, a.Clock))
-	l.since, l.ambiguous = a.Clock, false
+	ran := a.Clock - min(l.since, a.Clock)
+	l.excused = l.excused && ran/2 < l.longest // a much later loss has nothing to do with the earlier ones
+	l.longest = max(l.longest, ran)
+	l.since, l.ambiguous, l.shared = a.Clock, false, l.shared || l.uncharged || !alone
 	if x.crashes < math.MaxUint8 {
 		if again || alone {
 			x.crashes++
@@ -126,6 +135,9 @@ func (t *Table) chargeLoss(a *table.Step, x *task, o *owner, alone bool) {
 		x.rank = suspects
 	}
 	if identified && x.crashesLeft() <= 0 {
+		if l.shared && again {
+			t.culpritFound = a.Clock
+		}
 		t.withhold(a, x)
 		return
 	}

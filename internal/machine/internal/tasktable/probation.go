@@ -22,12 +22,14 @@ func (o *owner) refuses(r rank) bool {
 
 // reviewProbation ends the probation of a running suspect if it has lasted long enough.
 func (t *Table) reviewProbation(a *table.Step, x *task) {
+	t.excuse(x)
 	l := x.losses()
 	switch {
+	case x.rank != suspects:
 	case l == nil: // it is cancelled, or became a suspect before version 5
 		t.relax(x, lost)
 	case x.unconfirmed() || a.Clock < table.Later(l.since, minProbation):
-	case x.crashesLeft() > 0:
+	case x.crashesLeft() > 0 && !l.excused:
 		t.relax(x, lost)
 	case (a.Clock-l.since-minProbation)/2 >= l.longest:
 		t.relax(x, returned)
@@ -35,6 +37,25 @@ func (t *Table) reviewProbation(a *table.Step, x *task) {
 		x.crashes = 0
 		t.recount(x)
 	}
+}
+
+// excuse spares a task its probation if another one has since been found to crash workers, which
+// explains the losses that it shared. The task stays one loss short of a long probation. Short ones would
+// let every further culprit crash a worker in every round.
+//
+// Tasks are excused when they are next looked at, which bounds the work of an entry.
+func (t *Table) excuse(x *task) {
+	l := x.losses()
+	if l == nil || !l.shared || t.culpritFound == 0 || l.since > t.culpritFound || x.crashesLeft() > 1 {
+		return
+	}
+	x.changing()
+	t.forgetBlames(x)
+	l.excused = true
+	for x.crashes > 0 && x.crashesLeft() <= 1 {
+		x.crashes--
+	}
+	t.relax(x, lost)
 }
 
 // relax gives a task a less suspicious rank, wherever it is.

@@ -40,6 +40,8 @@ type Table struct {
 
 	absent map[string]table.Heap[*absence] // by node, the earliest boot first
 
+	culpritFound uint64 // cluster time, or 0; see excuse
+
 	gates map[string]map[command.TaskID]*task // by the key that they wait for
 
 	// For Bounds.Memory.

@@ -140,6 +140,7 @@ func (b *builder) suspectTasks() {
 		return
 	}
 	const queue = "aged/suspects"
+	b.excusedTask()
 	ids := b.submit(queue, command.TaskSpec{}, command.TaskSpec{})
 	for i, starts := range []int{2, 2, 2, 1} {
 		worker := b.open(name("crashed", i))
@@ -151,6 +152,21 @@ func (b *builder) suspectTasks() {
 		b.do(nil, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{worker.id}})
 		b.do(worker, command.OpCloseSession, &command.CloseSession{Lost: true})
 	}
+}
+
+// excusedTask leaves a task whose neighbor has lost a worker during its probation.
+func (b *builder) excusedTask() {
+	const queue = "aged/excused"
+	ids := b.submit(queue, command.TaskSpec{}, command.TaskSpec{})
+	for i, starts := range []int{2, 2, 2, 1} {
+		worker := b.open(name("poisoned", i))
+		for _, task := range b.claim(worker, queue, starts) {
+			b.finish(worker, queue, task, command.End{How: command.EndReceived})
+		}
+		b.do(worker, command.OpCloseSession, &command.CloseSession{Lost: true})
+	}
+	b.do(b.app, command.OpCancelTask, &command.CancelTask{ID: ids[0]})
+	b.claim(b.open("spared"), queue, 1)
 }
 
 // deadLetters leaves dead tasks with all that they need to be redriven.
