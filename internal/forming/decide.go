@@ -87,7 +87,7 @@ func (e *Evidence) running(voters []Report) error {
 // must answer, have said farewell, or have another process at its address. A complete list replaces that,
 // because if everything on it answers, no other side of a partition exists. So does the store, if no
 // survivor has a state: the group then starts exactly as a new cluster would. An operator's word
-// replaces both conditions.
+// replaces both conditions. An empty list is never complete, since it lacks even the nodes that ask.
 func (e *Evidence) unaccounted(voters []Report) (silent string, err error) {
 	list := e.list(voters)
 	if e.Bootstrap != nil {
@@ -99,7 +99,7 @@ func (e *Evidence) unaccounted(voters []Report) (silent string, err error) {
 	}) {
 		return "", nil
 	}
-	complete := !slices.ContainsFunc(voters, func(r Report) bool { return !r.Complete })
+	complete := list.size > 0 && !slices.ContainsFunc(voters, func(r Report) bool { return !r.Complete })
 	hasState := slices.ContainsFunc(voters, func(r Report) bool { return r.Source == FromReplica && !r.Unseeded })
 	arbitrated := e.Claim != nil && e.Claim.Generation > 0 && !hasState
 	if name := e.missingMember(voters); name != "" && !complete && !arbitrated {

@@ -70,3 +70,10 @@ func TestTheWaitCountsFromTheLastLeaderOfAnyNode(t *testing.T) {
 	_, err = Decide(e)
 	require.NoError(t, err)
 }
+
+func TestAnEmptyListIsNotComplete(t *testing.T) {
+	cutOff := lostMajority()[2:]
+	cutOff[0].Seeds, cutOff[0].Complete = nil, true
+	_, err := Decide(Evidence{Nodes: cutOff})
+	require.ErrorIs(t, err, ErrUncertain)
+}
