@@ -37,3 +37,14 @@ func TestAnArrivalWaitsForASecondCopyOfAStateInMemory(t *testing.T) {
 		})
 	}
 }
+
+func TestANodeThatLacksADirectoryWaitsOnlyInAClusterThatBeganWithout(t *testing.T) {
+	s := &script{t: t}
+	s.play("commit 100\nvoter 1 a\nvoter 2 b\nvoter 3 c silent")
+	a := Arrival{Node: Node{ID: 9, Name: "new", Alive: true}, Fresh: true, Expects: true, Voters: 3}
+	require.Empty(t, s.view.Shortfall(a).Why)
+	s.view.BeganDiskless = true
+	require.Contains(t, s.view.Shortfall(a).Why, "without a Dir")
+	a.Expects = false
+	require.Empty(t, s.view.Shortfall(a).Why)
+}
