@@ -74,6 +74,7 @@ type List struct {
 	closed  bool
 
 	strangers map[process]stranger // nodes of other clusters; guarded by mu
+	rejoining sync.Map             // has the netip.AddrPort of each Rejoin under way
 	detector  *detector            // guarded by mu
 
 	collecting *time.Timer // see wakeReaders; guarded by mu

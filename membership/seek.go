@@ -167,9 +167,12 @@ func (l *List) awaitsBootstrap() bool {
 }
 
 // Rejoin exchanges states with the node at a seed address now, also if gossip still shows an earlier process
-// there. The list does so by itself within some seconds. Rejoin takes 3 s at most, and ends at Close.
+// there. The list does so by itself within some seconds. Any other address counts as a seed for this call.
+// Rejoin takes 3 s at most, and ends at Close.
 func (l *List) Rejoin(seed netip.AddrPort) {
 	if l.ml != nil && l.ctx.Err() == nil {
+		l.rejoining.Store(seed, true)
+		defer l.rejoining.Delete(seed)
 		_, _ = l.ml.Join([]string{seed.String()}) // memberlist logs why it fails
 	}
 }

@@ -126,7 +126,8 @@ func (l *List) shuns(gossipName string, addr netip.AddrPort) bool {
 func (l *List) expects(addr netip.AddrPort, met transport.Peer) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Contains(l.seeds, addr) || l.roster.members[met.Name] != nil || l.tracer.found(met)
+	_, asked := l.rejoining.Load(addr)
+	return asked || slices.Contains(l.seeds, addr) || l.roster.members[met.Name] != nil || l.tracer.found(met)
 }
 
 // IsStranger reports whether gossip has shown that p belongs to another cluster of the same

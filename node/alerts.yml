@@ -102,6 +102,14 @@ groups:
           summary: No backup of {{ $labels.job }} has been saved for {{ $value | humanizeDuration }}.
           description: Run 'clatter doctor', and check the backup store. Run 'clatter backup save' before you stop the cluster.
 
+      - alert: ClatterBackupConflict
+        expr: max by (job) (clatter_backup_conflict) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Two clusters have used the backup folder of {{ $labels.job }}, so backups or writes may be missing.
+          description: Run 'clatter doctor', and keep the nodes running and all files. See docs/forming.md.
+
       - alert: ClatterStandbysMissing
         expr: max by (job) (clatter_raft_standbys_missing) > 0
         for: 1m

@@ -40,9 +40,13 @@ type BackupStatus struct {
 	StandsIn     bool   `json:"stands_in,omitempty"`
 	OverdueSaves uint64 `json:"overdue_saves,omitempty"`
 
-	// Suspended says why a cluster with BackupConfig.Strict serves no calls, and is otherwise "". Nodes
-	// other than the leader learn that within seconds.
+	// Suspended says why the cluster serves no calls, if it has paused for a later generation or cannot confirm
+	// its claim with BackupConfig.Strict. Nodes other than the leader learn that within seconds.
 	Suspended string `json:"suspended,omitempty"`
+
+	// Conflict says that another cluster owns the folder, or that the folder has the state of a cluster that has
+	// paused or given way. It is otherwise "".
+	Conflict string `json:"conflict,omitempty"`
 }
 
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }

@@ -19,6 +19,7 @@ import (
 
 // SnapshotStale is [Admin.Snapshot] for a cluster that has lost its quorum. It copies the voter or
 // standby that has applied the most among those that answer, so the last writes may be missing.
+// If the cluster has re-formed without the state of a replica that still runs, it copies that state.
 // The error is [consensus.ErrNoQuorum] if none answers.
 func (a *Admin) SnapshotStale(ctx context.Context, w io.Writer) error {
 	if w == nil {
@@ -36,15 +37,35 @@ func (a *Admin) SnapshotStale(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// newestReplica returns the name of the node in reach that has applied the most.
+// replicaGroup tells apart the replicas of two groups of one cluster, whose log indexes cannot be compared.
+type replicaGroup struct {
+	Epoch      uint64 `json:"epoch,omitempty,string"`
+	LeftBehind bool   `json:"left_behind,omitempty"`
+}
+
+func (n *Node) replicaGroup() replicaGroup {
+	r := n.engine.LocalState()
+	return replicaGroup{r.Standing().Group.Epoch, r.LeftBehind()}
+}
+
+// replicaStatus is the part of a node's status by which newestReplica chooses.
+type replicaStatus struct {
+	name string
+	Raft Status `json:"raft"`
+	replicaGroup
+}
+
+// newestReplica returns the name of the node in reach that has applied the most. A group that was left behind
+// comes first, because there is no other way to save its state.
 func (n *Node) newestReplica(ctx context.Context) (name string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.stretch(5*time.Second))
 	defer cancel()
 	peers := slices.DeleteFunc(n.members.Peers(), func(p membership.Peer) bool { return p.State == membership.StateFailed || !p.Note.Spoken })
-	answers, errs := make([]struct{ Raft Status }, len(peers)), make([]error, len(peers))
+	answers, errs := make([]replicaStatus, len(peers)), make([]error, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
 		wg.Go(func() {
+			answers[i].name = p.Name
 			var answer []byte
 			if answer, errs[i] = n.wire.Call(ctx, p.Name, operator.MethodStatus, nil); errs[i] == nil {
 				errs[i] = json.Unmarshal(answer, &answers[i])
@@ -52,13 +73,17 @@ func (n *Node) newestReplica(ctx context.Context) (name string, err error) {
 		})
 	}
 	wg.Wait()
-	name, applied := n.name, n.engine.Status().Applied
-	for i, p := range peers {
-		if denied := access.Remote(errs[i]); denied != nil {
+	for _, err := range errs {
+		if denied := access.Remote(err); denied != nil {
 			return "", denied
 		}
-		if answers[i].Raft.Applied > applied {
-			name, applied = p.Name, answers[i].Raft.Applied
+	}
+	answers = slices.Insert(answers, 0, replicaStatus{n.name, Status(n.engine.Status()), n.replicaGroup()})
+	behind := slices.IndexFunc(answers, func(a replicaStatus) bool { return a.LeftBehind })
+	var applied uint64
+	for _, a := range answers {
+		if a.Raft.Applied > applied && (behind < 0 || a.Epoch == answers[behind].Epoch) {
+			name, applied = a.name, a.Raft.Applied
 		}
 	}
 	if applied == 0 {

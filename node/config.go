@@ -80,8 +80,8 @@ type Config struct {
 	// JoinComplete promises that Join and Discover list the advertised address of every node, from at most
 	// 30 s after its start until it has stopped, also while it is unhealthy or cut off. A cluster without
 	// directories then re-forms by itself when it has had no leader for 35 s and its lost voters are no
-	// longer listed, and a bootstrap never goes on without a listed address. Set it on all nodes, and never
-	// if the list depends on health checks: a partition could then create two clusters. Default false.
+	// longer listed, and a bootstrap goes on without a listed address only after a final backup. Set it on all nodes,
+	// and never if the list depends on health checks: a partition could then create two clusters. Default false.
 	JoinComplete bool
 
 	// Expect is the number of new nodes that bootstrap the cluster, and is equal on all of them. Any larger

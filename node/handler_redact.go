@@ -18,6 +18,7 @@ func (r *Report) redact() {
 	if r.Backups != nil {
 		r.Backups.Err = redactQuoted(r.Backups.Err)
 		r.Backups.Suspended = redactQuoted(r.Backups.Suspended)
+		r.Backups.Conflict = redactQuoted(r.Backups.Conflict)
 	}
 	if r.State == nil {
 		return

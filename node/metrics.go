@@ -161,7 +161,8 @@ var backupMetrics = []metric[*BackupStatus]{
 	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
 	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, decode, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
 	{"counter", "clatter_backup_overdue_saves_total", "Backups that this node has saved because those of the leader were overdue.", func(s *BackupStatus) float64 { return float64(s.OverdueSaves) }},
-	{"gauge", "clatter_backup_suspended", "1 while a strict cluster serves no calls because its claim in the store is not confirmed.", func(s *BackupStatus) float64 { return float64(min(len(s.Suspended), 1)) }},
+	{"gauge", "clatter_backup_suspended", "1 while a strict or paused cluster serves no calls because its claim in the store is not confirmed.", func(s *BackupStatus) float64 { return float64(min(len(s.Suspended), 1)) }},
+	{"gauge", "clatter_backup_conflict", "1 while another cluster owns the backup folder, or the folder has a conflict file.", func(s *BackupStatus) float64 { return float64(min(len(s.Conflict), 1)) }},
 }
 
 var stateMetrics = []metric[*State]{

@@ -3,14 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
-	"os"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // ErrSuperseded reports that the node has closed itself, because its cluster has no data directories and
@@ -45,7 +42,7 @@ func (n *Node) saveSuperseded() {
 	where, storeErr := n.backups.SaveAside(ctx)
 	var err error
 	if where == "" {
-		where, err = n.saveToTemp()
+		where, err = n.backups.SaveToTemp(context.Background(), n.engine.LocalState(), n.cluster, n.name)
 	}
 	log := n.departure.log.With("node", n.name)
 	if err != nil {
@@ -53,20 +50,4 @@ func (n *Node) saveSuperseded() {
 		return
 	}
 	log.Warn("the state of the superseded cluster was saved, and is not restored automatically; see 'clatter backup inspect'", "backup", display.Text(where))
-}
-
-// saveToTemp writes a backup that only the user of this process can read, and returns its path.
-func (n *Node) saveToTemp() (path string, err error) {
-	f, err := os.CreateTemp("", "clatter-conflict-"+n.cluster+"-"+n.name+"-*.backup")
-	if err != nil {
-		return "", err
-	}
-	err = n.backups.Encrypted(f, func(w io.Writer) error {
-		_, err := backupfile.Write(context.Background(), w, n.cluster, time.Now(), n.engine.LocalState().Copy)
-		return err
-	})
-	if err = errors.Join(err, f.Close()); err != nil {
-		return "", errors.Join(err, os.Remove(f.Name()))
-	}
-	return f.Name(), nil
 }

@@ -10,7 +10,7 @@
 //  4. The new group starts from the newest state, and takes the next generation.
 //
 // No rule can find a group that nothing names and nothing reaches. So [Meet] and [Arbitrate] say which of
-// two groups gives way when they come into contact, through the network or through the store.
+// two groups gives way or pauses when they come into contact, through the network or through the store.
 //
 // docs/forming.md has the promises that follow from these rules.
 package forming

@@ -262,6 +262,13 @@ var alertFaults = []struct {
 		require.NoError(s.t, os.Rename(s.backups, s.backups+".unmounted"))
 		s.run(4*time.Minute, nil)
 	}},
+	{alert: "BackupConflict", fault: func(s *scraped) {
+		s.run(scrapeInterval, nil)
+		folders, err := os.ReadDir(s.backups)
+		require.NoError(s.t, err)
+		require.NoError(s.t, os.WriteFile(s.backups+"/"+folders[0].Name()+"/conflict-1.backup", []byte("state"), 0o600))
+		s.run(2*time.Minute, nil)
+	}},
 	{alert: "StandbysMissing", fault: func(s *scraped) {
 		require.NoError(s.t, s.client.Leave(s.t.Context()))
 		s.Reconfigure(3, func(cfg *node.Config) { cfg.NonVoter = false })

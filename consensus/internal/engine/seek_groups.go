@@ -42,11 +42,16 @@ type groupSeeker struct {
 	mu         sync.Mutex                   // guards the fields below
 	answered   map[netip.AddrPort]time.Time // the first answer of an address within meetEvery; others are called first
 	lastAnswer time.Time                    // of any address
+	yielded    map[uint64]bool              // the clusters of strangers that have given way to this one
+	vacated    map[netip.AddrPort]uint64    // the cluster of a stranger whose address now has a node without one
 }
 
 // seekOtherGroups runs from when the node has a cluster until ctx ends.
 func (e *Engine) seekOtherGroups(ctx context.Context) {
-	s := &groupSeeker{e: e, places: make(chan struct{}, maxMeetings), answered: map[netip.AddrPort]time.Time{}}
+	s := &groupSeeker{
+		e: e, places: make(chan struct{}, maxMeetings), answered: map[netip.AddrPort]time.Time{},
+		yielded: map[uint64]bool{}, vacated: map[netip.AddrPort]uint64{},
+	}
 	defer s.meetings.Wait()
 	joined := time.Now()
 	for pause := callEvery; wait.Sleep(ctx, pause+config.Backoff(e.cfg.Roster)); {
@@ -70,7 +75,57 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 		default:
 			pause = meetEvery
 		}
+		if addrs := s.yieldedAddrs(own); len(addrs) > 0 {
+			s.meetSome(ctx, addrs, 1)
+			pause = callEvery
+		}
 	}
+}
+
+// yieldedAddrs returns the addresses of the strangers that have given way to this group. They restart without
+// a cluster, and their seeds need not lead to this one.
+func (s *groupSeeker) yieldedAddrs(own forming.Standing) (addrs []netip.AddrPort) {
+	if !own.Serves() || own.Yielded.Cluster == 0 {
+		return nil
+	}
+	strangers := s.e.strangers()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range strangers {
+		// They may bootstrap and give way again before a call reaches them, so earlier clusters still count.
+		if p.Cluster == own.Yielded.Cluster || s.yielded[p.Cluster] {
+			s.yielded[p.Cluster], addrs = true, append(addrs, p.Addr)
+		}
+	}
+	return addrs
+}
+
+// runningStrangers leaves out the strangers that have restarted. Calls would only keep them from bootstrapping.
+func (s *groupSeeker) runningStrangers() []config.Peer {
+	strangers := s.e.strangers()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(strangers) == 0 {
+		clear(s.yielded)
+		clear(s.vacated)
+	}
+	return slices.DeleteFunc(strangers, func(p config.Peer) bool { return s.vacated[p.Addr] == p.Cluster })
+}
+
+// invites reports whether the node without a cluster that has answered at addr is meant for this one.
+func (s *groupSeeker) invites(addr netip.AddrPort, name string) bool {
+	roster, strangers := s.e.cfg.Roster, s.e.strangers()
+	if slices.Contains(roster.Seeds(), addr) || slices.ContainsFunc(roster.Peers(), func(p config.Peer) bool { return p.Name == name }) {
+		return true
+	}
+	i := slices.IndexFunc(strangers, func(p config.Peer) bool { return p.Addr == addr })
+	if i < 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.vacated[addr] = strangers[i].Cluster
+	return s.yielded[strangers[i].Cluster]
 }
 
 // learnLineage has a replica ask each new leader. The leader learns from the question too.
@@ -88,12 +143,12 @@ func (s *groupSeeker) learnLineage(ctx context.Context, own forming.Standing) {
 // meetRivals meets one node that may belong to another group, and now and then a seed that is no member.
 // Only replicas and stranded nodes do, because no other meeting can have a consequence.
 func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
-	if !own.HasState && !own.Unseeded && own.Leaderless < forming.Stranded {
+	if own.Superseded || !own.HasState && !own.Unseeded && own.Leaderless < forming.Stranded {
 		return
 	}
 	peers := s.e.cfg.Roster.Peers()
 	var replicas, others []netip.AddrPort
-	for _, p := range s.e.strangers() {
+	for _, p := range s.runningStrangers() {
 		if p.Spoken {
 			replicas = append(replicas, p.Addr)
 		} else if !p.NonVoter {
@@ -199,7 +254,7 @@ func (s *groupSeeker) meet(ctx context.Context, addr netip.AddrPort) {
 		s.answered[addr] = s.lastAnswer
 	}
 	s.mu.Unlock()
-	if other.Group.Cluster == 0 && !repeated && s.e.member() != nil {
+	if other.Group.Cluster == 0 && !repeated && s.invites(addr, other.Name) && s.e.member() != nil {
 		config.Rejoin(s.e.cfg.Roster, addr)
 	}
 }

@@ -11,10 +11,18 @@ import (
 // separately.
 type strangerRoster interface{ Strangers() []config.Peer }
 
-// Strangers returns the living nodes in sight, by name, that belong to another cluster than this
-// one, although name and secret are the same: both were founded, perhaps because a node was
-// started alone at first. A cluster without directories gives way to the other one, or outlasts it.
+// Strangers returns the names of the running nodes in sight that have this cluster's name and secret, and another
+// state. They belong to another cluster, or to another group of this one that neither side gives up.
 func (e *Engine) Strangers() (names []string) {
+	names = e.strangerNames()
+	if c := e.coexisting(); c != nil && len(names) == 0 {
+		return []string{c.other}
+	}
+	return names
+}
+
+// strangerNames returns the sorted names of the nodes that gossip shows in another cluster.
+func (e *Engine) strangerNames() (names []string) {
 	for _, p := range e.strangers() {
 		names = append(names, p.Name)
 	}
@@ -38,7 +46,7 @@ func (e *Engine) strangers() []config.Peer {
 func (e *Engine) warnOfStrangers(told []string) []string {
 	now := e.Strangers()
 	if len(now) > 0 && !slices.Equal(now, told) {
-		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and stay apart unless the one that ranks lower has no data directories: check Join and Cluster, keep the data directories of both, and run 'clatter doctor'", "nodes", now)
+		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and stay apart unless one of the two gives way: check Join and Cluster, keep the data directories of both, and run 'clatter doctor'", "nodes", now)
 	}
 	return now
 }

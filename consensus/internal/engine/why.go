@@ -20,12 +20,15 @@ func (e *Engine) why() error {
 	if err := e.suspension(); err != nil {
 		return err
 	}
+	if err := e.leftBehind(); err != nil {
+		return err
+	}
 	if e.driver.Linked() {
 		return nil
 	}
 	why, advice := e.missing()
 	if e.cfg.Barred != nil {
-		if barred := e.cfg.Barred(e.driver.WasLinked(), e.Strangers()); barred != nil {
+		if barred := e.cfg.Barred(e.driver.WasLinked(), e.strangerNames()); barred != nil {
 			// Without the advice: voters that refuse this node only seem to be gone.
 			return fmt.Errorf("%w; %s", barred, why)
 		}

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
 // SaveAside keeps the state of a group that does not own the folder, under a name that is never restored
-// or deleted automatically, and returns that name. It returns "" without a store. a may be nil or closed.
+// or pruned, and returns that name. It returns "" without a store. a may be nil or closed.
 func (a *Archiver) SaveAside(ctx context.Context) (string, error) {
 	if a == nil || a.cfg.Store == nil {
 		return "", nil
@@ -23,6 +27,22 @@ func (a *Archiver) SaveAside(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return a.folder.path(name), nil
+}
+
+// SaveToTemp writes a backup of r that only the user of this process can read, and returns its path. a may be nil.
+func (a *Archiver) SaveToTemp(ctx context.Context, r localstate.Replica, cluster, node string) (string, error) {
+	f, err := os.CreateTemp("", "clatter-conflict-"+cluster+"-"+node+"-*.backup")
+	if err != nil {
+		return "", err
+	}
+	err = a.Encrypted(f, func(w io.Writer) error {
+		_, err := backupfile.Write(ctx, w, cluster, time.Now(), r.Copy)
+		return err
+	})
+	if err = errors.Join(err, f.Close()); err != nil {
+		return "", errors.Join(err, os.Remove(f.Name()))
+	}
+	return f.Name(), nil
 }
 
 // Encrypted calls write with w, behind the encryption of the backups if they have a key. a may be nil.

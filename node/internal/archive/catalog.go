@@ -105,6 +105,16 @@ func (c catalog) newest() file {
 	return c.backups[0]
 }
 
+// conflictFile returns the name of a state that was saved aside, or "".
+func (c catalog) conflictFile() string {
+	for _, name := range c.unknown {
+		if strings.HasPrefix(name, "conflict-") {
+			return name
+		}
+	}
+	return ""
+}
+
 // expired returns the backups that keep does not select. backups has the newest first.
 func expired(backups []file, keep backup.Retention) (old []file) {
 	hours, days := map[int64]bool{}, map[int64]bool{}

@@ -172,7 +172,7 @@ func (s *switchedStore) Delete(ctx context.Context, name string) error {
 	return s.current.Load().Delete(ctx, name)
 }
 
-func TestAStrictClusterThatTakesTheStoreBackOutwaitsTheOther(t *testing.T) {
+func TestAStrictClusterTakesTheStoreBackOnlyAfterANewcomerHasEnded(t *testing.T) {
 	inBubble(t, func(f *fleet) {
 		f.cfg.Backups.Strict, f.cfg.SessionTTL = true, 3*time.Second
 		var store switchedStore
@@ -183,14 +183,13 @@ func TestAStrictClusterThatTakesTheStoreBackOutwaitsTheOther(t *testing.T) {
 		store.current.Load().with(func() { store.current.Load().err = errStale })
 		time.Sleep(12 * time.Second)
 
-		// A newcomer finds an empty folder, and then loses the store to the older cluster.
+		// A newcomer finds an empty folder, and keeps it for as long as it renews its claim.
 		f.cutOff(old)
 		young := f.launchMounted(1)[0]
 		store.current.Store(f.store)
-		require.Eventually(f, func() bool { return f.log.Count("has taken it back") > 0 }, time.Minute, 100*time.Millisecond)
+		require.ErrorContains(f, old.Ready(f.within(20*time.Second)), "move its files away")
 		setBroken(true, young)
 		require.True(f, f.answers(young.Node))
-		require.ErrorContains(f, old.Ready(f.within(12*time.Second)), "has taken the store back")
 		f.ready(old)
 		require.False(f, f.answers(young.Node))
 	})

@@ -26,11 +26,21 @@ func (e *examination) restorer() *nodeView {
 	return nil
 }
 
-// suspension says why a strict cluster serves no calls, or returns "".
+// suspension says why a strict or paused cluster serves no calls, or returns "".
 func (e *examination) suspension() string {
 	for _, v := range e.backupViews() {
 		if v.Backups.Suspended != "" {
 			return v.Backups.Suspended
+		}
+	}
+	return ""
+}
+
+// conflict says which other cluster has used the backup folder, or returns "".
+func (e *examination) conflict() string {
+	for _, v := range e.backupViews() {
+		if v.Backups.Conflict != "" {
+			return v.Backups.Conflict
 		}
 	}
 	return ""
@@ -78,6 +88,11 @@ func (e *examination) checkBackups() {
 			e.report(Warning, "backup_overdue", "Check the leader's log and its access to the store. Until that is fixed, move the leadership to a node that can use the store.",
 				"The leader's backups are overdue, so %s saves them.", v.name)
 		}
+	}
+	if why := e.conflict(); why != "" {
+		e.report(Warning, "backup_conflict", "Keep the nodes running, and look at those backups with 'clatter backup inspect'. "+
+			"If their cluster has stopped for good and you do not want its state, move them out of the folder. After a recovery from a file, move the whole old folder away.",
+			"Two clusters have used the backup store: %s.", hidden(why))
 	}
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld

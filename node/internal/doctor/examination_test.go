@@ -84,6 +84,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"error claim: All calls wait: the cluster is strict": func(e *examination) {
 			e.NoQuorum, withBackups(e, 4, 0).Suspended = consensus.ErrNoQuorum, "the cluster is strict"
 		},
+		"warning backup_conflict: Two clusters have":   func(e *examination) { withBackups(e, 4, 0).Conflict = "a file" },
 		"warning backup_overdue: The leader's backups": func(e *examination) { withBackups(e, 4, 0).StandsIn = true },
 		"warning backup_slow: A backup takes":          func(e *examination) { withBackups(e, 4, 0).TooSlow = true },
 		"error restore: All calls wait until b":        func(e *examination) { withBackups(e, 3, time.Hour).Restoring, e.NoQuorum = true, errors.New("timeout") },

@@ -49,7 +49,8 @@ func (e *examination) checkStrangers() {
 	if len(witnesses) > 0 {
 		slices.Sort(strangers)
 		e.report(Error, "second_cluster",
-			"Check Join and Cluster. A cluster without data directories gives way by itself; its log says where it has saved its state. "+
+			"Check Join and Cluster. A cluster without data directories usually gives way by itself; its log says where it has saved its state. "+
+				"If a node stays without a leader, run "+Command("backup save --stale", "old.backup")+" with its address, restore that file into the other cluster if you want it, and restart the node. "+
 				"If both keep running, save a backup of each, and stop the nodes of the one that you do not want, keeping their directories. "+
 				"This finding clears 5 minutes after they have stopped.",
 			"A second cluster with the same name and secret, which grants the same locks, was seen in the last 5 minutes: %s (by %s).",

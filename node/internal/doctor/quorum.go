@@ -16,12 +16,13 @@ func (e *examination) checkQuorum() {
 		return
 	}
 	if v := e.restorer(); v != nil {
-		e.report(Error, "restore", "Read the log of that node, and keep the files in the store. The cluster continues by itself once the cause is fixed.",
+		e.report(Error, "restore", "Read the log of that node, and delete no files from the store. The cluster continues by itself once the cause is fixed.",
 			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, hidden(cmp.Or(v.Backups.Err, "the restore is under way")))
 		return
 	}
 	if why := e.suspension(); why != "" {
-		e.report(Error, "claim", "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself.",
+		e.report(Error, "claim", "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself. "+
+			"If only new nodes have access, run 'clatter voters promote' for one of them, and stop an old node. If another cluster owns the store, follow the finding about that.",
 			"All calls wait: %s.", hidden(why))
 		return
 	}

@@ -64,6 +64,7 @@ type fleet struct {
 
 	seeds    *seedList // of the next pods
 	level    int       // of the next pods' build; 0 is the current one
+	disks    bool      // the next pods have directories
 	pods     []*pod    // that the platform keeps running
 	machines []machine // that were ever used
 	names    int

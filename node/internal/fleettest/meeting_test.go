@@ -134,28 +134,64 @@ func TestUnlistedMembersReachSeedsThatHaveRestarted(t *testing.T) {
 
 func TestAnEmptyNewcomerGivesWayToTheHistoryAndSavesItsState(t *testing.T) {
 	testsize.Large(t)
-	for name, signal := range map[string]stopSignal{"that serves": sigterm, "without a quorum": sigkill} {
-		t.Run(name, func(t *testing.T) {
-			temp := t.TempDir()
-			t.Setenv("TMPDIR", temp)
-			partialFleet(t, false, func(f *fleet, listed, unlisted []*pod) {
-				f.stop(signal, listed...)
-				f.net.Partition(addrsOf(specsOf(listed...)...), addrsOf(specsOf(unlisted...)...))
-				newcomers := f.serving(f.start(specsOf(listed...)...)...)
-				f.write(newcomers[0], "newcomer")
-				h := f.hold(newcomers[1])
-				f.requireSuperseded(newcomers, f.net.Heal)
-				require.False(f.t, h.Valid())
-				f.requireValue("history", f.pods...)
-			})
-			saved, err := filepath.Glob(filepath.Join(temp, "clatter-conflict-*.backup"))
-			require.NoError(t, err)
-			require.Len(t, saved, 3)
-			data, err := os.ReadFile(saved[0])
-			require.NoError(t, err)
-			require.Contains(t, string(data), "newcomer")
-		})
-	}
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	partialFleet(t, false, func(f *fleet, listed, unlisted []*pod) {
+		newcomers := f.restartApart(sigterm, listed, unlisted)
+		h := f.hold(newcomers[1])
+		f.requireSuperseded(newcomers, f.net.Heal)
+		require.False(f.t, h.Valid())
+		f.requireValue("history", f.pods...)
+	})
+	saved, err := filepath.Glob(filepath.Join(temp, "clatter-conflict-*.backup"))
+	require.NoError(t, err)
+	require.Len(t, saved, 3)
+	data, err := os.ReadFile(saved[0])
+	require.NoError(t, err)
+	require.Contains(t, string(data), "newcomer")
+}
+
+// restartApart restarts the listed pods where they cannot reach the others, and writes to their new cluster.
+func (f *fleet) restartApart(signal stopSignal, listed, unlisted []*pod) []*pod {
+	f.stop(signal, listed...)
+	f.net.Partition(addresses(listed), addresses(unlisted))
+	newcomers := f.serving(f.start(specsOf(listed...)...)...)
+	f.write(newcomers[0], "newcomer")
+	return newcomers
+}
+
+func (f *fleet) report(p *pod) node.Report {
+	report, _ := p.process.Load().Admin().Report(f.within(time.Second)) // it has the local part also without a quorum
+	return report
+}
+
+func TestANewcomerAndAStateWithoutAQuorumBothStayUntilAnOperatorChooses(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	partialFleet(t, false, func(f *fleet, listed, unlisted []*pod) {
+		newcomers := f.restartApart(sigkill, listed, unlisted)
+		f.net.Heal()
+		time.Sleep(mergeTime)
+		f.requireValue("newcomer", newcomers...)
+		require.Positive(f.t, f.report(unlisted[0]).OtherClusterNodes)
+		f.rescue()
+		f.requireValue("history", f.pods...)
+	})
+}
+
+func TestNodesThatGaveWayJoinAClusterThatTheirSeedsDoNotList(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	simulate(t, 1, setup{idle: true, size: 3, list: service}, func(f *fleet) {
+		old := f.serving(f.start(f.newSpecs(3, false)...)...)
+		f.write(old[0], "history")
+		time.Sleep(20 * time.Second)
+		f.seeds = &seedList{}
+		young := f.serving(f.start(f.newSpecs(3, false)...)...)
+		f.requireSuperseded(young, func() { f.seeds.set(old[1].addr, true) })
+		f.seeds.set(old[1].addr, false)
+		f.requireValue("history", young...)
+	})
 }
 
 // The only copy of the history cannot re-form while a newcomer, which has no quorum either, has one of its addresses.

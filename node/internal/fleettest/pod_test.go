@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -43,6 +44,8 @@ type podSpec struct {
 type pod struct {
 	podSpec
 	level   int
+	bucket  *bucket
+	disk    vfs.FS                  // nil without a directory
 	process atomic.Pointer[process] // the latest
 	stop    context.CancelFunc
 	killed  atomic.Bool
@@ -57,6 +60,7 @@ type process struct {
 	pod        *pod
 	stop       context.CancelFunc
 	sawHistory atomic.Bool
+	dismissed  atomic.Bool // an operator has stopped it
 	exited     chan struct{}
 	err        error // of Run; read after exited
 }
@@ -104,7 +108,10 @@ func (f *fleet) start(specs ...podSpec) (pods []*pod) {
 	started := make(chan error, len(specs))
 	for _, s := range specs {
 		ctx, stop := context.WithCancel(context.Background())
-		p := &pod{podSpec: s, level: f.level, stop: stop, stopped: make(chan struct{})}
+		p := &pod{podSpec: s, level: f.level, bucket: f.bucket, stop: stop, stopped: make(chan struct{})}
+		if f.disks {
+			p.disk = vfs.NewMem()
+		}
 		go func() {
 			defer close(p.stopped)
 			err := f.run(p)
@@ -160,7 +167,7 @@ func (f *fleet) supervise(ctx context.Context, p *pod) {
 		if !sleep(ctx, restartDelay) {
 			return
 		}
-		if !errors.Is(proc.err, node.ErrSuperseded) {
+		if !errors.Is(proc.err, node.ErrSuperseded) && !proc.dismissed.Load() {
 			f.t.Errorf("%s has ended or failed its liveness probe, and Run returned %v", p, proc.err)
 		}
 		if err := f.run(p); err != nil {
@@ -173,7 +180,7 @@ func (f *fleet) supervise(ctx context.Context, p *pod) {
 // run starts a process in a pod.
 func (f *fleet) run(p *pod) error {
 	f.journal.event("start %s at %s, build level %d, clock offset %v, non-voter %t", p, p.addr, p.level, p.offset, p.nonVoter)
-	env := seam.Env{BuildLevel: p.level, Listen: func(addr string) (net.PacketConn, error) { return f.net.Listen(addr) }}
+	env := seam.Env{BuildLevel: p.level, FS: p.disk, Listen: func(addr string) (net.PacketConn, error) { return f.net.Listen(addr) }}
 	ctx, stop := context.WithCancel(seam.With(context.Background(), env))
 	proc := &process{pod: p, stop: stop, exited: make(chan struct{})}
 	started := make(chan struct{})
@@ -215,11 +222,14 @@ func (f *fleet) config(proc *process) node.Config {
 	case partialJoin:
 		cfg.Join = []string{address(0), address(1), address(2)}
 	}
+	if p.disk != nil {
+		cfg.Dir = "/data"
+	}
 	if f.store {
-		cfg.Backups = node.BackupConfig{Store: mount{f.bucket, proc}, Interval: backupInterval, Strict: f.strict}
+		cfg.Backups = node.BackupConfig{Store: mount{p.bucket, proc}, Interval: backupInterval, Strict: f.strict}
 	}
 	if f.conditional {
-		cfg.Backups.Store = conditionalMount{mount{f.bucket, proc}}
+		cfg.Backups.Store = conditionalMount{mount{p.bucket, proc}}
 	}
 	if f.configure != nil {
 		f.configure(&cfg)

@@ -159,7 +159,12 @@ func TestAnEmptyReformingDoesNotDisplaceTheOnlyCopy(t *testing.T) {
 				f.requireValue("", fresh...)
 				time.Sleep(time.Duration(seed) * 1300 * time.Millisecond)
 				f.net.Heal()
-				time.Sleep(time.Minute)
+				time.Sleep(40 * time.Second)
+				require.Positive(f.t, f.report(pods[2]).OtherClusterNodes)
+				for range 50 { // the new group's log becomes the longer one
+					f.write(fresh[0], "newcomer")
+				}
+				f.rescue()
 				f.requireValue("history", f.pods...)
 			})
 		})

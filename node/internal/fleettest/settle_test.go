@@ -1,6 +1,7 @@
 package fleettest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,8 @@ const (
 	// restart and a re-forming after 35 s without a leader.
 	recoveryTime = 2 * time.Minute
 
-	resetAdvice = "voters reset"
+	resetAdvice  = "voters reset"
+	rescueAdvice = "keeps a state that the cluster of"
 )
 
 // launch starts the fleet, and returns when it has a history.
@@ -52,7 +54,7 @@ func (f *fleet) awaitReady(pods ...*pod) {
 }
 
 // await polls until check finds nothing. It acts as an operator does: if the faults are over and the pods
-// keep asking for it, it resets the voters, once.
+// keep asking for it, it resets the voters, once, or rescues the state of replicas that were left behind.
 func (f *fleet) await(check func() []error) {
 	patience := mergeTime
 	if f.joinComplete {
@@ -69,6 +71,10 @@ func (f *fleet) await(check func() []error) {
 			calm = time.Now()
 		case time.Since(calm) > recoveryTime:
 			f.t.Fatalf("the fleet is not ready %v after the last fault:\n%v", recoveryTime, errors.Join(errs...))
+		case time.Since(calm) > patience && strings.Contains(errors.Join(errs...).Error(), rescueAdvice):
+			require.True(f.t, f.checker.mayLose.Load(), "orderly events must need no operator:\n%v", errors.Join(errs...))
+			f.rescue()
+			calm = time.Now()
 		case time.Since(calm) > patience && !reset && strings.Contains(errors.Join(errs...).Error(), resetAdvice):
 			f.resetVoters(errs)
 			calm, reset = time.Now(), true
@@ -86,6 +92,29 @@ func (f *fleet) resetVoters(errs []error) {
 	defer cancel()
 	// What counts is that the fleet becomes ready afterwards.
 	f.journal.event("ResetVoters returns %v", unready.pod.process.Load().Admin().ResetVoters(ctx))
+}
+
+// rescue does what replicas advise that were left behind: it restores their state into the cluster that
+// serves, and restarts them.
+func (f *fleet) rescue() {
+	var behind, serving []*process
+	for _, p := range f.voting() {
+		if err := p.ready(); err == nil {
+			serving = append(serving, p.process.Load())
+		} else if strings.Contains(err.Error(), rescueAdvice) {
+			behind = append(behind, p.process.Load())
+		}
+	}
+	require.NotEmpty(f.t, behind, "no pod asks for a rescue: %v", probe(f.pods))
+	require.NotEmpty(f.t, serving)
+	f.journal.event("the operator restores the state of %v", behind[0].pod)
+	var file bytes.Buffer
+	require.NoError(f.t, behind[0].Admin().SnapshotStale(f.within(time.Minute), &file))
+	require.NoError(f.t, serving[0].Admin().Restore(f.within(time.Minute), &file))
+	for _, proc := range behind {
+		proc.dismissed.Store(true)
+		proc.stop()
+	}
 }
 
 // unreadyError is a failed check of one pod.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +42,35 @@ type bucket struct {
 }
 
 func newBucket() *bucket { return &bucket{objects: map[string][]byte{}} }
+
+// copyTo copies all files, and deletes none.
+func (b *bucket) copyTo(to *bucket) *bucket {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	to.mu.Lock()
+	defer to.mu.Unlock()
+	maps.Copy(to.objects, b.objects)
+	return to
+}
+
+// moveAway removes the files whose names begin with prefix, and returns their contents.
+func (b *bucket) moveAway(prefix string) (files [][]byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name, data := range b.objects {
+		if strings.HasPrefix(name, "fleet/"+prefix) {
+			files = append(files, data)
+			delete(b.objects, name)
+		}
+	}
+	return files
+}
+
+func (b *bucket) repair() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.faults = nil
+}
 
 func (b *bucket) inject(fault storeFault) {
 	b.mu.Lock()

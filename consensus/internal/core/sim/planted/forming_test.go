@@ -11,7 +11,7 @@ const (
 	strictStore  = explore + "TestStrictClustersNeverOverlap"
 	censuses     = explore + "TestEachCensusOfThreeVotersGetsItsVerdict"
 	meetingTable = explore + "TestTheTableSaysWhichGroupStays"
-	storeTable   = explore + "TestTheStoreSaysWhichGroupStays"
+	takeovers    = explore + "TestTakeoversKeepWritesAndTokens"
 )
 
 // formingBugs break the rules of docs/forming.md.
@@ -87,7 +87,7 @@ var formingBugs = []bug{
 	},
 	{
 		name: "a bootstrap goes on without half of the list",
-		file: forming + "list.go", find: "l.advertised > l.size/2", with: "$0 || BUG && l.advertised >= l.size/2",
+		file: forming + "list.go", find: "l.size == 0 || l.advertised > l.size/2", with: "$0 || BUG && l.advertised >= l.size/2",
 		test: withStore,
 	},
 	{
@@ -189,7 +189,7 @@ var formingBugs = []bug{
 	},
 	{
 		name: "directories give way to a claim",
-		file: forming + "meet.go", find: "own.Durable || !own.HasState", with: "!BUG && $0",
+		file: forming + "meet.go", find: "own.Durable || !own.Lineage.Claimed", with: "!BUG && $0",
 		test: explore + "TestDirectoriesNeverGiveWay",
 	},
 	{
@@ -204,22 +204,22 @@ var formingBugs = []bug{
 	},
 	{
 		name: "two groups without a state both give way",
-		file: forming + "meet.go", find: "compareGroups(own.Group, other.Group) > 0", with: "(BUG || $0)",
+		file: forming + "meet.go", find: "compareGroups(s.Group, other.Group) > 0", with: "(BUG || $0)",
 		test: explore + "TestAMeetingStopsAtMostOneSide",
 	},
 	{
 		name: "a group without a state stays",
-		file: forming + "meet.go", find: "case own.Unseeded:", with: "case own.Unseeded && !BUG:",
+		file: forming + "meet.go", find: "return own.withoutState(other)", with: "if BUG && own.Unseeded { return Stay }; $0",
 		test: withStore,
 	},
 	{
 		name: "a replica that lags stops its group",
-		file: forming + "meet.go", find: "if !s.Leads {", with: "if !s.Leads && !BUG {",
+		file: forming + "meet.go", find: "case s.Leads:", with: "case s.Leads || BUG:",
 		test: explore + "TestAReplicaThatMayLagDoesNotSpeakForItsGroup",
 	},
 	{
 		name: "a leader gives way while it restores",
-		file: forming + "meet.go", find: "!claimsAfter(s, other)", with: "BUG || $0",
+		file: forming + "meet.go", find: "!s.Lineage.Claimed", with: "BUG || $0",
 		test: explore + "TestALeaderThatHasTakenTheStoreStaysWhileItRestores",
 	},
 	{
@@ -234,52 +234,52 @@ var formingBugs = []bug{
 	},
 	{
 		name: "the earlier generation stays",
-		file: forming + "meet.go", find: "case related(a, b):", with: "$0 if BUG { a, b = b, a };",
+		file: forming + "meet.go", find: "if related(a, b) {", with: "$0 if BUG { a, b = b, a };",
 		test: meetingTable,
 	},
 	{
 		name: "the shorter history stays",
-		file: forming + "meet.go", find: "return clearlyOlder(a, b)", with: "$0 != BUG",
+		file: forming + "meet.go", find: "rank := cmp.Compare(a.Lineage.Age, b.Lineage.Age)", with: "$0; if BUG { rank = -rank }",
 		test: withoutStore,
 	},
 	{
 		name: "any exchange decides between close ages",
-		file: forming + "meet.go", find: "!asker.Leads || compareGroups(asker.Group, asked.Group) > 0", with: "!BUG && ($0)",
+		file: forming + "meet.go", find: "asker.Leads && compareGroups(asker.Group, asked.Group) < 0", with: "BUG || $0",
 		test: explore + "TestExchangesThatCrossAgree",
 	},
 	{
 		name: "a newcomer displaces a state without a quorum",
-		file: forming + "meet.go", find: "return old.HasState", with: "return !BUG && old.HasState",
+		file: forming + "meet.go", find: "own.Lineage.Known() && compareRanks(own, other) > 0", with: "!BUG && $0",
 		test: withoutStore,
 	},
 	{
 		name: "a forgotten node displaces a cluster of any age",
-		file: forming + "meet.go", find: "newcomer.Lineage.Age < maxAge", with: "(BUG || $0)",
+		file: forming + "meet.go", find: "own.Lineage.Age < NewcomerAge", with: "(BUG || $0)",
 		test: meetingTable,
 	},
 	{
 		name: "the network stops the generation that the store keeps",
-		file: forming + "meet.go", find: "return a.Lineage.Claimed", with: "return !BUG && a.Lineage.Claimed",
-		test: explore + "TestTheNetworkAndTheStoreNeverStopBoth",
+		file: forming + "meet.go", find: "own.CanPause:", with: "!BUG && $0",
+		test: meetingTable,
 	},
 	{
 		name: "the claim of a later generation stops nothing",
-		file: forming + "meet.go", find: "!claim.Lineage.Known():", with: "BUG || $0",
+		file: forming + "meet.go", find: "!trusted:", with: "BUG || $0",
 		test: withStore,
 	},
 	{
-		name: "old files stop a group",
-		file: forming + "meet.go", find: "!kin && live", with: "!kin && (live || BUG)",
-		test: storeTable,
+		name: "a copy of the store stops a group",
+		file: forming + "meet.go", find: "r.OwnStore ||", with: "BUG || $0",
+		test: takeovers,
 	},
 	{
-		name: "the store does not decide between close ages",
-		file: forming + "meet.go", find: "own.Leads && lead > 2*Heartbeat", with: "!BUG && $0",
-		test: noBackups,
+		name: "the store is taken back from a successor that was used",
+		file: forming + "meet.go", find: "r.Below ||", with: "BUG || $0",
+		test: takeovers,
 	},
 	{
 		name: "a newcomer that has ended keeps the store",
-		file: forming + "meet.go", find: "claim.Lineage.Age < NewcomerAge", with: "!BUG && $0",
+		file: forming + "meet.go", find: "r.Lineage.Age < NewcomerAge", with: "!BUG && $0",
 		test: noBackups,
 	},
 }
