@@ -157,6 +157,7 @@ func (b *builder) suspectTasks() {
 // excusedTask leaves a task whose neighbor has lost a worker during its probation.
 func (b *builder) excusedTask() {
 	const queue = "aged/excused"
+	b.keepResults(queue)
 	ids := b.submit(queue, command.TaskSpec{}, command.TaskSpec{})
 	for i, starts := range []int{2, 2, 2, 1} {
 		worker := b.open(name("poisoned", i))
