@@ -90,7 +90,7 @@ func (e *examination) checkBackups() {
 		}
 	}
 	if why := e.conflict(); why != "" {
-		e.report(Warning, "backup_conflict", "Keep the nodes running, and look at those backups with 'clatter backup inspect FILE'. "+
+		e.report(Warning, "backup_conflict", "Keep the nodes running, and inspect those backups first. "+
 			"If their cluster has stopped for good and you do not want its state, move them out of the folder. After a recovery from a file, move the whole old folder away.",
 			"Two clusters have used the backup store: %s.", hidden(why))
 	}

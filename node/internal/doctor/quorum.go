@@ -22,7 +22,7 @@ func (e *examination) checkQuorum() {
 	}
 	if why := e.suspension(); why != "" {
 		e.report(Error, "claim", "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself. "+
-			"If only new nodes have access, run 'clatter voters promote' for one of them, and stop an old node. If another cluster owns the store, follow the finding about that.",
+			"If only new nodes have access, promote one of them as 'clatter voters promote --help' describes, and stop an old node. If another cluster owns the store, follow the finding about that.",
 			"All calls wait: %s.", hidden(why))
 		return
 	}
