@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/suspend"
@@ -42,8 +43,11 @@ type Engine struct {
 	submitOnly bool
 	abandoned  atomic.Bool // HandBack has found handlers running, so Close need not wait for them
 
-	mu     sync.Mutex // guards queues
-	queues map[string]*openQueue
+	mu          sync.Mutex // guards what follows
+	queues      map[string]*openQueue
+	opened      int               // queues so far, including unloaded ones
+	configs     map[string]Config // of unloaded queues, unless they are the default
+	configsFull bool              // the log has said so
 }
 
 // openQueue is a queue of either mode that is open on this node.
@@ -51,8 +55,14 @@ type openQueue struct {
 	cfg      Config
 	executor *executor.Executor
 	thief    *steal.Thief
-	atOdds   bool // the log has said that another node has the other Mode; guarded by Engine.mu
-	vain     bool // the log has said that a later Config does not count; guarded by Engine.mu
+	source   unloader
+	resident bool // it is never unloaded
+
+	handles     weak.Pointer[queueRef] // guarded by Engine.mu
+	unusedSince time.Time              // zero while it is in use; guarded by Engine.mu
+
+	atOdds bool // the log has said that another node has the other Mode; guarded by Engine.mu
+	vain   bool // the log has said that a later Config does not count; guarded by Engine.mu
 }
 
 // NewEngine starts the engine of a node. Close ends it.
@@ -66,7 +76,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 	}
 	e := &Engine{
 		env:        executor.NewEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
-		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, queues: map[string]*openQueue{},
+		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
 	}
 	e.durables = durable.NewEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().Settings)
 	e.durables.Remote = cfg.SubmitOnly
@@ -76,8 +86,8 @@ func NewEngine(cfg EngineConfig) *Engine {
 	return e
 }
 
-// open returns a queue, which the first call makes.
-func (e *Engine) open(name string, cfg Config) (*openQueue, error) {
+// open returns a reference to a queue, and loads the queue if necessary.
+func (e *Engine) open(name string, cfg Config) (*queueRef, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.env.IsClosed() || e.env.Sealed.Load() {
@@ -86,26 +96,37 @@ func (e *Engine) open(name string, cfg Config) (*openQueue, error) {
 	if e.submitOnly && cfg.Mode != Durable {
 		return nil, check.Invalid("Mode", "is %v, but only durable queues can be used from another site", cfg.Mode)
 	}
-	if x, ok := e.queues[name]; ok {
-		if x.cfg.Mode != cfg.Mode {
-			return nil, check.Invalid("Mode", "is %v, but the queue is open here as %v", cfg.Mode, x.cfg.Mode)
-		}
-		// Who only submits opens with the defaults, before or after those who work: only the former is
-		// a mistake.
-		if !x.vain && !cfg.like(x.cfg) && !cfg.like(Config{Mode: cfg.Mode}.withDefaults(e.leastLease)) {
-			x.vain = true
-			e.env.Log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
-		}
-		return x, nil
+	q := e.queues[name]
+	if q == nil {
+		q = e.load(name, cfg)
 	}
-	q := &openQueue{cfg: cfg, executor: executor.New(e.env, name, cfg.options())}
+	if q.cfg.Mode != cfg.Mode {
+		return nil, check.Invalid("Mode", "is %v, but the queue is open here as %v", cfg.Mode, q.cfg.Mode)
+	}
+	// Code that only submits opens with the defaults, which is a mistake only if it comes first.
+	if !q.vain && !cfg.like(q.cfg) && !cfg.like(Config{Mode: cfg.Mode}.withDefaults(e.leastLease)) {
+		q.vain = true
+		e.env.Log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
+	}
+	return q.ref(), nil
+}
+
+// load creates the state of a queue, with its earlier Config if it had one. e.mu is held.
+func (e *Engine) load(name string, cfg Config) *openQueue {
+	if first, ok := e.configs[name]; ok {
+		cfg = first
+	}
+	q := &openQueue{cfg: cfg, executor: executor.New(e.env, name, cfg.options()), resident: e.opened < residentQueues}
 	if cfg.Mode == Durable {
-		q.thief = &e.durables.Open(q.executor, cfg.shared(name), cfg.set).Thief
+		d := e.durables.Open(q.executor, cfg.shared(name), cfg.set)
+		q.source, q.thief = d, &d.Thief
 	} else {
-		q.thief = &e.volatiles.Open(q.executor, len(e.queues)).Thief
+		v := e.volatiles.Open(q.executor, e.opened)
+		q.source, q.thief = v, &v.Thief
 	}
+	e.opened++
 	e.queues[name] = q
-	return q, nil
+	return q
 }
 
 // checkWorker refuses a worker for the queue of another site.

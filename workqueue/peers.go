@@ -19,7 +19,7 @@ func (e *Engine) answer() {
 	e.env.Go(e.watchPeers)
 }
 
-// watchPeers tells every queue what became of other nodes.
+// watchPeers tells every queue what became of other nodes, and unloads unused queues.
 func (e *Engine) watchPeers() {
 	again := time.NewTimer(steal.ReviewInterval)
 	defer again.Stop()
@@ -36,6 +36,7 @@ func (e *Engine) watchPeers() {
 		for _, t := range e.thieves() {
 			wait = min(wait, t.Queue.ReviewPeers(peers, time.Now()), t.ReviewPeers(peers, time.Now()))
 		}
+		e.unloadUnused()
 		again.Reset(wait)
 		select {
 		case <-changed:

@@ -34,6 +34,7 @@ type Queue[T any] struct {
 	cfg      Config
 	engine   *Engine
 	executor *executor.Executor
+	ref      *queueRef  // keeps the queue loaded
 	flat     *wire.Flat // nil unless T is flat
 }
 
@@ -69,7 +70,7 @@ func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 	opened, err := q.engine.open(q.name, cfg)
 	if err == nil {
 		// Not ours: the first Open of the name has decided for the whole node.
-		q.cfg, q.executor = opened.cfg, opened.executor
+		q.ref, q.cfg, q.executor = opened, opened.cfg, opened.executor
 		q.flat = wire.FlatOf(reflect.TypeFor[T]())
 	}
 	return err

@@ -63,22 +63,12 @@ func (q *Queue) failing() uint64 {
 }
 
 // Track adds a source for OldestRunning. The queues beyond the label limit share one series.
-func (q *Queue) Track(oldest func() time.Duration) {
+func (q *Queue) Track(oldest func() time.Duration) (untrack func()) {
 	if q == nil {
-		return
+		return func() {}
 	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.oldest = append(q.oldest, oldest)
+	return q.oldest.add(oldest)
 }
 
 // OldestRunning returns the age of the oldest attempt that is running, or 0.
-func (q *Queue) OldestRunning() (age time.Duration) {
-	q.mu.Lock()
-	sources := q.oldest
-	q.mu.Unlock()
-	for _, oldest := range sources {
-		age = max(age, oldest())
-	}
-	return age
-}
+func (q *Queue) OldestRunning() time.Duration { return q.oldest.largest() }

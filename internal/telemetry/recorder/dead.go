@@ -6,7 +6,6 @@ import "time"
 type deadTasks struct {
 	dropped  uint64
 	lastDrop time.Time
-	percent  []func() int // see TrackDead
 }
 
 // DropDead counts n dead tasks that a limit has dropped before their retention ended.
@@ -29,22 +28,12 @@ func (q *Queue) DeadDropped() (n uint64, last time.Time) {
 }
 
 // TrackDead adds a source for DeadPercent.
-func (q *Queue) TrackDead(percent func() int) {
+func (q *Queue) TrackDead(percent func() int) (untrack func()) {
 	if q == nil {
-		return
+		return func() {}
 	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.dead.percent = append(q.dead.percent, percent)
+	return q.deadPercent.add(percent)
 }
 
 // DeadPercent returns how much a volatile queue uses of its limit on dead tasks.
-func (q *Queue) DeadPercent() (most int) {
-	q.mu.Lock()
-	sources := q.dead.percent
-	q.mu.Unlock()
-	for _, percent := range sources {
-		most = max(most, percent())
-	}
-	return most
-}
+func (q *Queue) DeadPercent() int { return q.deadPercent.largest() }

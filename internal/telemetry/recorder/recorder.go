@@ -98,8 +98,10 @@ type Queue struct {
 	Attempts   [outcomes]atomic.Uint64
 	Blocking   atomic.Int64 // see CountBlocking
 
+	oldest      gaugeSources[time.Duration] // see Track
+	deadPercent gaugeSources[int]           // see TrackDead
+
 	mu     sync.Mutex
-	oldest []func() time.Duration // see Track
 	streak streak
 	dead   deadTasks
 }

@@ -38,6 +38,9 @@ type Queue struct {
 	debts    atomic.Uint64             // that were asked for
 	drain    atomic.Int64              // Workers.Drain of the last Handle call
 
+	hadWorkers atomic.Bool
+	unloaded   atomic.Bool // another Queue may have its name by now
+
 	// The thief's own: see prospects.
 	colleagues map[string]bool
 	counted    time.Time

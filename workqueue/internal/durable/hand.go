@@ -303,6 +303,11 @@ func (d *Queue) Release(j *executor.Job) {
 
 // Refill is called when a worker ran out of work, and when there are others.
 func (d *Queue) Refill() {
+	if d.WorkerCount() == 0 {
+		d.Thief.SetActive(false)
+	} else if !d.hadWorkers.Load() {
+		d.hadWorkers.Store(true)
+	}
 	if h := d.holding(); h != nil {
 		h.adjust()
 		d.prowl()

@@ -50,7 +50,7 @@ func (e *Engine) lease(ttl time.Duration) *lease {
 func (l *lease) join(d *Queue) {
 	l.mu.Lock()
 	// No session yet: bind will make the hand as soon as there is one.
-	if l.current == nil || l.hands[d.Name] != nil {
+	if l.current == nil || l.hands[d.Name] != nil || d.unloaded.Load() {
 		if !l.running && !l.closing {
 			l.running = l.engine.Go(l.keep)
 		}

@@ -85,6 +85,7 @@ type declared struct {
 	logged    command.QueueSettings
 	rank      uint64          // see command.Declaration; 0 until the cluster has given one
 	watched   context.Context // the session whose end starts redeclareSubmitter
+	unwatch   func() bool     // cancels that
 }
 
 // settings declares the queue's settings before this node submits, if it sets any.
@@ -159,7 +160,7 @@ func (d *Queue) noteDeclared(session context.Context, worker, legacy bool, rank 
 		s.worker = session
 	} else if rank != 0 && s.watched != session {
 		s.watched = session
-		context.AfterFunc(session, func() { d.engine.Go(d.redeclareSubmitter) })
+		s.unwatch = context.AfterFunc(session, func() { d.engine.Go(d.redeclareSubmitter) })
 	}
 }
 
@@ -177,7 +178,11 @@ func (d *Queue) redeclareSubmitter() {
 		}
 		var stats command.QueueStats
 		res, err := e.Ledger.Query(e.Ctx, &command.Query{Kind: command.QueryStats, Name: d.Name, N: 1})
-		if err == nil && res.Code == command.OK && command.Decode(res.Body, &stats) == nil && stats.Settings.Queue != "" { // it was not deleted
+		if err == nil && res.Code == command.OK && command.Decode(res.Body, &stats) == nil {
+			if stats.Settings.Queue == "" { // it was deleted
+				d.redeclare()
+				return
+			}
 			err = d.settings(e.Ctx)
 		}
 		if !errors.Is(err, consensus.ErrUnknown) && !errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrNoQuorum) {

@@ -27,6 +27,9 @@ type Env struct {
 	Zone     string
 	Instance uint64 // random: names the volatile tasks of this engine for ever
 
+	// StealEpochs numbers the epochs of all thieves, so that they also rise when a queue is opened again.
+	StealEpochs atomic.Uint64
+
 	// RemoteWorkers is set if Ledger has a method of that name. The workers are then other programs, which
 	// reserve tasks through the API. They have no Config, and they do not see a context end.
 	RemoteWorkers bool

@@ -77,7 +77,6 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	if ctx.Err() != nil { // or a worker could start a task before it hears of that
 		return nil
 	}
-	x.tracked.Do(func() { x.Metrics.Track(x.oldestRunning) })
 	crew := make([]*worker, w.N)
 	for i := range crew {
 		crew[i] = newWorker(p)

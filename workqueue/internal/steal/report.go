@@ -190,7 +190,7 @@ func (t *Thief) judge(o *Victim, p executor.Peer, known bool, now time.Time) tim
 	t.mu.Lock()
 	delete(t.origins, o.Name)
 	t.mu.Unlock()
-	if known {
+	if known && o.wasAsked() {
 		// It may wait for tasks that it gave to us and that we have forgotten: the next ask says so.
 		next := t.at(o.Name)
 		next.mu.Lock()

@@ -76,7 +76,7 @@ func TestNewsThatOvertakeAnEmptyAnswerAreNotForgotten(t *testing.T) {
 // An origin starts anew while a report to its old start is under way. The ends of the new
 // start's tasks that came meanwhile are still to be told.
 func TestAnOldReportTakesNoNewEndsWithIt(t *testing.T) {
-	th := &Thief{origins: map[string]*Victim{}, kick: wait.NewSignal()}
+	th := &Thief{engine: &executor.Env{}, origins: map[string]*Victim{}, kick: wait.NewSignal()}
 	o := th.at("a")
 	o.sending = true
 	o.Report(&executor.Job{Number: 1, Instance: 1}, executor.Outcome{End: executor.Done})
