@@ -258,7 +258,8 @@ type Want struct {
 	Labels []string // of the node, sorted
 
 	// Reader stands for the payloads that the worker can decode; 0 is none. A task that was handed
-	// back with the same [End].Reader is not assigned to it. From version 2 on.
+	// back with the same [End].Reader is not assigned to it. From version 2 on. From version 5 on, it is
+	// assigned if this session is newer than all that have handed it back.
 	Reader uint64
 }
 
@@ -311,6 +312,7 @@ type Assigned struct {
 	Carry      string // see TaskSpec
 	Left       uint64 // ns from the assignment until the deadline; 0 if none applies. From version 4 on
 	Cleared    bool   // Lost is 2 or more, but at most one loss still counts against it. From version 5 on
+	FairKey    string // only in an EventAssigned. From version 5 on
 }
 
 func (m *Assigned) Fields(k *codec.Coder) {
@@ -336,6 +338,7 @@ func (m *Assigned) Fields(k *codec.Coder) {
 	}
 	if k.Has(version.Fifth) {
 		k.Bool(&m.Cleared)
+		k.String(&m.FairKey)
 	}
 }
 
@@ -392,6 +395,10 @@ type End struct {
 	// task may start again after its deadline. From version 3 on. From version 4 on, an EndReceived with
 	// it also keeps the expiry of the claim from counting as a lost worker.
 	Interrupted bool
+
+	// Unstarted, with EndRelease, says that no handler has had the task under this claim, which therefore
+	// does not count against the queue's rate. From version 5 on.
+	Unstarted bool
 }
 
 // Problem says what is wrong with an end at cluster version v, whatever the state is.
@@ -425,6 +432,9 @@ func (m *End) Fields(k *codec.Coder) {
 	}
 	if k.Has(version.Third) {
 		k.Bool(&m.Interrupted)
+	}
+	if k.Has(version.Fifth) {
+		k.Bool(&m.Unstarted)
 	}
 }
 

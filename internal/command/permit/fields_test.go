@@ -79,7 +79,7 @@ var decisions = map[string]map[string]string{
 	"CronRequest":   {within: "CronDefinition Seen Expire Resume Rank Since Rewind Next Manual"},
 	"Want":          {judged: "Queue", ownState: "N Labels Reader"},
 	"Finish":        {judged: "Queue Ends"},
-	"End":           {judged: "To", ownState: "ID Claim How Delay Err Result Checkpoint Node Reader Progress Interrupted"},
+	"End":           {judged: "To", ownState: "ID Claim How Delay Err Result Checkpoint Node Reader Progress Interrupted Unstarted"},
 	"CancelTask":    {judged: "Queue", within: "ID Reason"},
 	"RunNow":        {judged: "Queue", within: "ID"},
 	"Pause":         {judged: "Queue", underRole: "Paused"},

@@ -320,10 +320,14 @@ func (t *Table) tell(a *table.Step, w *worker) {
 		t.batch = t.batch[:0]
 		for ; w.untold != nil && size < toldBytes; w.untold = w.untold.mates.Next {
 			t.batch = append(t.batch, t.assigned(w.untold))
-			if g := &t.batch[len(t.batch)-1]; g.Deadline != 0 && w.untold.more.activeDeadline() != 0 {
+			g := &t.batch[len(t.batch)-1]
+			if g.Deadline != 0 && w.untold.more.activeDeadline() != 0 {
 				g.Left = g.Deadline - min(g.Deadline, a.Now())
 			}
-			size += int(w.untold.weight())
+			if t.fifth() { // not in assigned: only the weight limits the answer to a read of all claims
+				g.FairKey = w.untold.fairKey()
+			}
+			size += int(w.untold.weight()) + len(g.FairKey)
 		}
 		t.sessions.BeforeWrite(s.ID)
 		before := s.Assigned

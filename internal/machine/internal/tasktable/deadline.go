@@ -53,7 +53,7 @@ func (x *task) noteInterruption(e *command.End) {
 	if x.more == nil || x.more.deadline == 0 {
 		return
 	}
-	switch snoozed := e.How == command.EndRelease && e.Delay != 0 && e.Reader == 0; {
+	switch snoozed := e.How == command.EndRelease && e.Delay != 0 && e.Reader == 0 && !e.Unstarted; {
 	case e.How == command.EndRetry, snoozed && !e.Interrupted:
 		x.more.deadlineState = deadlineApplies
 	case e.Interrupted:

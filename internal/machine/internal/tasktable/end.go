@@ -29,6 +29,7 @@ func (t *Table) finish(a *table.Step, s *table.Session, c *command.Finish) comma
 		case x.place == command.StateStopping:
 			refused = append(refused, uint64(i))
 			if e.How != command.EndCheckpoint && !t.leftRunning(e) { // else its handler is still at it
+				t.refundStart(x.queue, e)
 				t.stopped(a, x)
 			}
 		default:
@@ -63,6 +64,7 @@ func (t *Table) end(a *table.Step, x *task, e *command.End) {
 		x.extra().unconfirmed = t.leftRunning(e)
 		return
 	}
+	t.refundStart(x.queue, e)
 	from := x.owner.owner
 	t.move(x, command.StateNone, nil) // its weight leaves the worker before it changes
 	if e.Node != "" {
@@ -86,7 +88,7 @@ func (t *Table) end(a *table.Step, x *task, e *command.End) {
 	case command.EndRelease:
 		x.attempt--
 		if e.Reader != 0 {
-			e = x.queue.decline(x, *e)
+			e = x.queue.decline(x, *e, t.exclusionFor(e, from))
 		}
 		t.again(a, x, returned, e)
 	case command.EndLost:

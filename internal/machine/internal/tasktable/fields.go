@@ -243,7 +243,7 @@ type stored struct {
 	session     command.SessionID
 	needs       []string
 	soft        bool
-	excluded    []uint64
+	excluded    []exclusion
 	after       []command.TaskID
 	own         command.Allowance
 	fairKey     string
@@ -305,7 +305,7 @@ func (s *stored) Fields(k *codec.Coder) {
 	if k.Has(version.Second) {
 		k.Bool(&s.extras.unconfirmed)
 		s.corrected.Fields(k)
-		codec.Uint64s(k, &s.excluded)
+		exclusionFields(k, &s.excluded)
 		k.String(&s.fairKey)
 		k.Bool(&s.untilStart)
 		k.Int64(&s.started)

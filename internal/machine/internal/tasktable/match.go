@@ -12,7 +12,7 @@ import (
 type line struct {
 	needs    []string                               // labels that a worker must have, sorted
 	soft     bool                                   // or better has
-	excluded []uint64                               // readers that cannot decode its tasks, sorted
+	excluded []exclusion                            // readers that cannot decode its tasks, sorted
 	tasks    int                                    // unfinished and dead ones that ask for it
 	standing uint64                                 // those of them that are ready
 	ready    [command.NumPriorities][ranks]taskList // those without a FairKey
@@ -220,5 +220,5 @@ func compareLines(a, b *line) int {
 		}
 		return -1
 	}
-	return cmp.Or(slices.CompareFunc(a.needs, b.needs, strings.Compare), slices.Compare(a.excluded, b.excluded))
+	return cmp.Or(slices.CompareFunc(a.needs, b.needs, strings.Compare), slices.CompareFunc(a.excluded, b.excluded, compareExclusions))
 }

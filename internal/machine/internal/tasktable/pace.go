@@ -25,6 +25,15 @@ func (q *queue) nextStart() uint64 {
 	return max(q.still, q.onTime-early)
 }
 
+// refundStart gives back the start that a claim has taken, if e shows that no handler has used it. The
+// claim could have started just now, so its replacement adds no burst. A claim that ends with its session
+// stays counted, because it may have started.
+func (t *Table) refundStart(q *queue, e *command.End) {
+	if t.fifth() && (e.How == command.EndTransfer || e.How == command.EndRelease && e.Unstarted) {
+		q.onTime -= min(q.onTime, q.settings.Every)
+	}
+}
+
 // repace forgets what was started under another pace, as far as it would keep the next start
 // waiting for longer than the present one ever does.
 func (q *queue) repace(clock uint64) {

@@ -93,13 +93,15 @@ func filterNames(f *command.TaskFilter, x *task, wall int64) bool {
 		(f.Older == 0 || uint64(max(wall-x.submitted, 0)) >= f.Older)
 }
 
-// hasKey reports whether key is empty, or is the task's order key, fair key or current unique key. From
-// version 4 on, a dead task also has the unique key that it gave up.
+// hasKey reports whether key is empty, or is the task's order key, fair key or current unique key. The
+// unique key that a task has given up counts too: for a dead task from version 4 on, and for an unfinished
+// one from version 5 on.
 func (t *Table) hasKey(x *task, key string) bool {
 	if key == "" || key == x.fairKey() || x.lane != nil && key == x.lane.key || x.more != nil && x.more.unique != nil && key == x.more.unique.key {
 		return true
 	}
-	return x.place == command.StateDead && t.fourth() && x.more.memo != nil && x.more.memo.unique != nil && key == x.more.memo.unique.key
+	formerCounts := t.fifth() || t.fourth() && x.place == command.StateDead
+	return formerCounts && x.more != nil && x.more.memo != nil && x.more.memo.unique != nil && key == x.more.memo.unique.key
 }
 
 // list answers QueryTasks and QueryNewestTasks.
