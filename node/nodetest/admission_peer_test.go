@@ -20,7 +20,7 @@ import (
 )
 
 var queueMethods = []string{
-	"workqueue/steal", "workqueue/done", "workqueue/feed", "workqueue/wait", "workqueue/recall",
+	"workqueue/steal", "workqueue/done", "workqueue/feed", "workqueue/wait", "workqueue/poll", "workqueue/recall",
 	"workqueue/row", "workqueue/borrow", "workqueue/renew", "workqueue/repay", "workqueue/spare",
 }
 

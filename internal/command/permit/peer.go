@@ -89,6 +89,7 @@ var peers = [...]struct {
 	{"workqueue/steal", Queue, Work, Write, Tasks},
 	{"workqueue/done", Queue, Work, Write, Nothing},
 	{"workqueue/wait", Queue, Read, Write, Results},
+	{"workqueue/poll", Queue, Read, Write, Results},
 	{"workqueue/recall", Queue, Write, Work, Nothing},
 	{"workqueue/feed", Queue, Read, Work, Nothing}, // only a hint, which thieves pass on too
 	{"workqueue/row", Queue, Read, Read, Results},

@@ -20,6 +20,7 @@ const (
 	MethodDone   = "workqueue/done"  // Report -> nothing
 	MethodNotify = "workqueue/feed"  // Notify -> NotifyResponse
 	MethodWait   = "workqueue/wait"  // WaitRequest -> WaitResponse
+	MethodPoll   = "workqueue/poll"  // PollRequest -> PollResponse; from build level 5 on
 
 	MethodCancel = "workqueue/recall" // Cancel -> nothing
 	MethodSteals = "workqueue/row"    // StealsRequest -> StealsResponse
@@ -356,6 +357,36 @@ func (m *WaitResponse) fields(s *scribe) {
 	s.str(&m.Err)
 	s.int(&m.Attempts)
 	s.str(&m.Node)
+}
+
+// PollRequest asks an origin which of some tasks have ended. It is answered at once.
+type PollRequest struct {
+	Queue    string
+	Instance uint64
+	Numbers  []uint64
+}
+
+func (m *PollRequest) fields(s *scribe) {
+	s.str(&m.Queue)
+	s.num(&m.Instance)
+	array(s, &m.Numbers, s.num)
+}
+
+// PollResponse lists the tasks that are finished or unknown.
+type PollResponse struct {
+	Examined int // it covers this many of the request's numbers, from the first on
+	Ended    []PolledTask
+}
+
+// PolledTask is one entry of a PollResponse.
+type PolledTask struct {
+	Number uint64
+	WaitResponse
+}
+
+func (m *PollResponse) fields(s *scribe) {
+	s.int(&m.Examined)
+	array(s, &m.Ended, func(t *PolledTask) { s.num(&t.Number); t.fields(s) })
 }
 
 // BorrowRequest asks a node for durable tasks that it has claimed and not started.

@@ -30,6 +30,8 @@ func samples() []Message {
 		&NotifyResponse{Full: true},
 		&StealsRequest{Queue: "q"},
 		&StealsResponse{By: []queuetype.NodeLoad{{Node: "a", Running: 1, Taken: min(1<<40, math.MaxInt)}, {Node: "b"}}},
+		&PollRequest{Queue: "q", Instance: 1, Numbers: []uint64{2, 3}},
+		&PollResponse{Examined: 2, Ended: []PolledTask{{3, WaitResponse{Finished: true, Result: queuetype.Result{State: "done", Value: []byte("v")}}}}},
 		&WaitRequest{Queue: "q", Instance: 1, Number: 2},
 		&WaitResponse{Finished: true, Result: queuetype.Result{State: "done", Value: []byte("v"), Attempts: 2, Node: "n"}},
 		&BorrowRequest{Queue: "q", Loan: 1 << 63, Session: 7, Want: 12},

@@ -23,6 +23,7 @@ type Engine struct {
 	*executor.Env
 	lifelines *steal.Lifelines
 	unknown   func(queue, by string)
+	waiters   remoteWaiters
 
 	mu     sync.Mutex // guards queues
 	queues map[string]*Queue
@@ -40,6 +41,7 @@ func (e *Engine) Register() {
 	e.Peers.Answer(peermsg.MethodDone, e.onDone)
 	e.Peers.Answer(peermsg.MethodNotify, e.onFeed)
 	e.Peers.Answer(peermsg.MethodWait, e.onWait)
+	e.Peers.Answer(peermsg.MethodPoll, e.onPoll)
 	e.Peers.Answer(peermsg.MethodCancel, e.onRecall)
 }
 
@@ -193,9 +195,7 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *peermsg.WaitRequest
 		if !e.alive(node) {
 			return queuetype.Result{}, fmt.Errorf("%w: its node %s is gone", queuetype.ErrNotFound, display.Name(node))
 		}
-		// Longer than the origin holds the call, or its answer would come when nobody waits.
-		var a peermsg.WaitResponse
-		err := peermsg.Call(ctx, e.Peers, holdWait+e.Stretch(steal.RequestTimeout), node, peermsg.MethodWait, m, &a)
+		a, err := e.askOrigin(ctx, node, m)
 		if err == nil {
 			pause = steal.RetryDelay
 			switch {
