@@ -46,6 +46,7 @@ type world struct {
 	noQuorum bool
 	skew     time.Duration // of the leader's time of day
 	late     time.Duration // answers come so much later than events
+	lateRead time.Duration // the answer to the next read of claims takes this long
 	random   *rand.Rand
 	peers    map[string]*fakePeer
 	lossy    float64 // of requests and of answers
@@ -370,6 +371,10 @@ func (l *fakeLedger) Query(ctx context.Context, q *command.Query) (command.Resul
 			break
 		}
 		w.mu.Unlock()
+	}
+	if q.Kind == command.QueryClaims {
+		defer time.Sleep(w.lateRead)
+		w.lateRead = 0
 	}
 	defer w.mu.Unlock()
 	return w.machine.Query(q), nil
