@@ -50,8 +50,8 @@ func (t *BatchTask[T]) said() verdict {
 	return verdict{t.outcome, t.decided, t.late, t.result, t.checkpoint}
 }
 
-// Context ends when the batch's context does, or when this task is cancelled. It has the values that
-// hooks and middleware have added for this task.
+// Context ends when the batch's context does, or when this task is cancelled. It has the batch's deadline,
+// and the values that hooks and middleware have added for this task.
 func (t *BatchTask[T]) Context() context.Context {
 	if t.ctx == nil { // a test has made the task
 		return context.Background()

@@ -69,7 +69,7 @@ func newBatchCall[T any](x *executor.Executor, members []*member[T]) *batchCall[
 	ends := make([]context.CancelCauseFunc, len(members))
 	for i, m := range members {
 		m.task.ctx, ends[i] = context.WithCancelCause(m.ctx)
-		m.task.batch = c.ctx
+		m.task.ctx, m.task.batch = memberContext{m.task.ctx, c.ctx}, c.ctx
 		context.AfterFunc(m.ctx, func() {
 			if cause := context.Cause(m.ctx); !errors.Is(cause, ErrCancelled) || cancelled.Add(1) == int64(len(members)) {
 				cancel(cause)
@@ -82,6 +82,29 @@ func newBatchCall[T any](x *executor.Executor, members []*member[T]) *batchCall[
 		}
 	})
 	return c
+}
+
+// memberContext adds the deadline of a batch to the context of one of its tasks. It has no timer of its
+// own, because a task that timed out before its batch would be blamed for another task's Timeout.
+type memberContext struct {
+	context.Context
+	batch context.Context
+}
+
+func (c memberContext) Deadline() (time.Time, bool) {
+	own, limited := c.Context.Deadline()
+	if shared, ok := c.batch.Deadline(); ok && (!limited || shared.Before(own)) {
+		return shared, true
+	}
+	return own, limited
+}
+
+func (c memberContext) Err() error {
+	err := c.Context.Err()
+	if err != nil && errors.Is(context.Cause(c.Context), ErrTimeout) {
+		return context.DeadlineExceeded
+	}
+	return err
 }
 
 // hangs waits until running ends, or the handler counts as hung: one Lease after its context has ended.

@@ -55,11 +55,11 @@ type TaskInfo struct {
 	Attempts  int    // attempts started
 	Lost      int    // those of them that ended with their worker
 	Node      string // that runs it, or ran it last
-	Err       string // of the last attempt that failed
+	Err       string // of the last attempt that failed; not set for a Middleware
 	Priority  int
 	OrderKey  string
-	Unique    string // the key, while it is taken
-	FairKey   string
+	Unique    string // the key, while it is taken; not set for a Middleware
+	FairKey   string // a Middleware gets it from cluster version 5 on
 	Submitted time.Time
 
 	// These are not set for a Middleware. Times are by the leader's clock, and zero if there is none.

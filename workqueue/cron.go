@@ -65,11 +65,11 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 	return nil
 }
 
-// checkCron returns what the options say. It tries them on an empty payload, because a mistake
-// would otherwise be found at the first tick, when nobody is left to be told.
+// checkCron returns what the options say. It checks them now, because at the first tick there
+// is no caller to return an error to.
 func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts []TaskOption) (options spec, err error) {
-	if _, err = q.spec(*new(T), nil, opts); err == nil {
-		options, err = chosen(nil, opts)
+	if options, err = chosen(nil, opts); err == nil {
+		err = q.prepare(new(options)) // a copy, because ExpireAfter counts from each tick
 	}
 	switch {
 	case err != nil:

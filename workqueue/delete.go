@@ -13,7 +13,8 @@ type DeleteOptions struct {
 // settings and pause. It needs cluster version 2.
 //
 // It returns [ErrInUse] while any node works at the queue, even with Force: end the Handle calls
-// and reservations first. Without Force it also does so while the queue has unfinished tasks, dead
+// and reservations first. It waits about a second for workers that have just stopped.
+// Without Force it also returns ErrInUse while the queue has unfinished tasks, dead
 // tasks or schedules. It returns [ErrNoQueue] if there is no such queue.
 //
 // Handles stay usable: the next Submit, Handle or Cron on any node creates an empty queue, whose

@@ -51,7 +51,8 @@ func stateOf(f *Filter, t *command.TaskInfo) string {
 // if the queue does not know the task.
 //
 // A volatile task is known only on the node where it was submitted, and has no Started, Finished,
-// NextAttempt, Failures or Progress.
+// NextAttempt, Failures or Progress. It has an Err only when it is finished or undecodable. Once it is
+// finished, only its State, Attempts, Node and Err are kept.
 func (q *Queue[T]) Info(ctx context.Context, id TaskID) (info TaskInfo, err error) {
 	switch k := q.executor.Source.(type) {
 	case *volatile.Queue:
@@ -74,7 +75,7 @@ func (q *Queue[T]) Info(ctx context.Context, id TaskID) (info TaskInfo, err erro
 func (q *Queue[T]) volatileInfo(v *volatile.Queue, id TaskID) (TaskInfo, error) {
 	i, err := v.Info(id)
 	return TaskInfo{
-		ID: id, Queue: q.name, State: i.State, Attempts: i.Attempts, Node: i.Node, Err: i.Err, Submitted: i.Submitted,
+		ID: id, Queue: q.name, State: i.State, Attempts: i.Attempts, Lost: i.Lost, Node: i.Node, Err: i.Err, Submitted: i.Submitted,
 		Waiting: i.Waiting, MaxAttempts: i.Limits.Attempts, Timeout: i.Limits.Timeout, payload: i.Payload,
 	}, err
 }

@@ -43,10 +43,14 @@ func (q *Queue[T]) wrap(h Handler[T], all []Middleware) (Handler[T], error) {
 	}
 	return func(ctx context.Context, t *Task[T]) error {
 		own := t.job.OwnLimits()
-		return run(ctx, TaskInfo{
-			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Node: q.engine.env.Self,
+		info := TaskInfo{
+			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Lost: t.job.Lost(), Node: q.engine.env.Self,
 			OrderKey: t.OrderKey, Submitted: t.Submitted, payload: t.job.Payload, task: t,
 			MaxAttempts: own.Attempts, Timeout: own.Timeout,
-		})
+		}
+		if a := t.job.Assigned; a != nil {
+			info.Priority, info.FairKey = int(a.Priority), a.FairKey
+		}
+		return run(ctx, info)
 	}, nil
 }

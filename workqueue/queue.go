@@ -140,7 +140,8 @@ func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
 	return ids[0], err
 }
 
-// SubmitAll submits tasks in one commit, 16384 of them and 1 MiB at most: all or none.
+// SubmitAll submits tasks in one commit: all or none. It takes up to 16384 tasks with 1 MiB of payloads.
+// In a durable queue they may have 2 MiB in all, counting the keys, labels and up to 64 more bytes of each task.
 // The ids are in the order of the tasks; with [ErrDuplicate] some of them are of earlier tasks and
 // the others are submitted. Other errors are those of Submit; of an unknown outcome
 // consensus.Retry[[]workqueue.TaskID] asks for the ids.
@@ -216,11 +217,19 @@ func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error)
 			return s, err
 		}
 	}
-	if err = cmp.Or(s.check(q.cfg.Mode), s.applyExpiry()); err == nil {
-		s.warnIfShort(q.engine.env.Hooks)
+	if err = q.prepare(&s); err == nil {
 		s.Payload, err = q.encodePayload(payload)
 	}
 	return s, err
+}
+
+// prepare checks the options of a task, and turns its expiry into a deadline.
+func (q *Queue[T]) prepare(s *spec) error {
+	err := cmp.Or(s.check(q.cfg.Mode), s.applyExpiry())
+	if err == nil {
+		s.warnIfShort(q.engine.env.Hooks)
+	}
+	return err
 }
 
 // chosen is what the options of a batch and of one task in it say together. An option may keep

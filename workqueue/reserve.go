@@ -94,7 +94,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 			r.timer.Stop() // or the payload would be kept for d
 			r.end(nil)
 			part()
-			return executor.Outcome{End: executor.Snooze}
+			return executor.Outcome{End: executor.Snooze, Unstarted: true}
 		}
 	})
 	if !started {

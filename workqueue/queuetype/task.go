@@ -55,7 +55,7 @@ type Filter struct {
 	// These need cluster version 3.
 	Group  TaskID // only the members of the group with this ID; default any task
 	Groups bool   // only the final tasks of groups
-	Key    string // only tasks with this order key, fair key or unique key; the unique key of a dead task counts from cluster version 4 on
+	Key    string // only tasks with this order key, fair key or unique key; a freed unique key counts for a dead task from cluster version 4 on, and for an unfinished one from 5 on
 	Newest bool   // List yields the newest first
 }
 

@@ -53,6 +53,14 @@ func Unit(what string, err error) error {
 // StoreElsewhere is the advice for a value that is too large.
 const StoreElsewhere = "store it elsewhere and pass a reference"
 
+// SplitBatch is the advice for a batch of tasks that is too large.
+const SplitBatch = "submit it in smaller parts"
+
+// AboveMaxReady is the error of a batch that would not fit even an empty queue.
+func AboveMaxReady(tasks, maxReady int) error {
+	return fmt.Errorf("%w: the batch has %d tasks, and MaxReady is %d; %s, or raise MaxReady", queuetype.ErrFull, tasks, maxReady, SplitBatch)
+}
+
 // TooLarge returns an [*queuetype.InvalidError] for a size above its limit.
 func TooLarge(what string, size, most int) error {
 	return Invalid(what, "has %d bytes, at most %d are allowed", size, most)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -16,11 +18,33 @@ func (d *Queue) Delete(ctx context.Context, force bool) error {
 	if err := d.engine.RequireSecond(ctx); err != nil {
 		return err
 	}
-	if err := d.delete(ctx, &command.DeleteQueue{Queue: d.Name, Force: force}, false); err != nil {
+	c := &command.DeleteQueue{Queue: d.Name, Force: force}
+	err := d.delete(ctx, c, false)
+	if errors.Is(err, errHasWorkers) && d.workersLeave(ctx) {
+		err = d.delete(ctx, c, false)
+	}
+	if err != nil {
 		return err
 	}
 	d.redeclare() // the cluster says so too, but the next Submit may come first
 	return nil
+}
+
+var errHasWorkers = errors.New("stop its workers first")
+
+// workersLeave reports whether the cluster lists no worker of the queue within about a second. Handle and
+// Reserve return without waiting for a quorum, so the cluster learns of their end a few commits later.
+func (d *Queue) workersLeave(ctx context.Context) bool {
+	giveUp := time.Now().Add(d.engine.Stretch(time.Second))
+	for pause := 10 * time.Millisecond; ; pause *= 2 {
+		s, err := d.Counts(ctx)
+		if err == nil && len(s.Nodes) == 0 {
+			return true
+		}
+		if err != nil || time.Now().After(giveUp) || !wait.Sleep(ctx, pause) {
+			return false
+		}
+	}
 }
 
 // delete sends the command until the queue is gone. begun says that an earlier one may have been
@@ -75,11 +99,11 @@ func inUse(body []byte) error {
 			has = append(has, fmt.Sprintf("%s: %d", part.what, part.n))
 		}
 	}
-	next := "remove them, or set DeleteOptions.Force"
+	next := errors.New("remove them, or set DeleteOptions.Force")
 	if use.Workers > 0 {
-		next = "stop its workers first"
+		next = errHasWorkers
 	}
-	return fmt.Errorf("%w (%s): %s", queuetype.ErrInUse, strings.Join(has, ", "), next)
+	return fmt.Errorf("%w (%s): %w", queuetype.ErrInUse, strings.Join(has, ", "), next)
 }
 
 // warnNoQueue logs an operator call on a name that is no queue. Such a call is not an error,

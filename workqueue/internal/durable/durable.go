@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,6 +80,9 @@ func refused(res command.Result) error {
 		if res.RefusedBy() != command.NoBound {
 			return executor.AtLimit(err)
 		}
+		if !atMaxReady(res) {
+			return err
+		}
 		return fmt.Errorf("%w; try again later, add workers or raise MaxReady", err)
 	case command.NotFound:
 		return queuetype.ErrNotFound
@@ -95,6 +99,12 @@ func refused(res command.Result) error {
 		return fmt.Errorf("%w: %s", consensus.ErrInvalid, display.Text(string(res.Body)))
 	}
 	return fmt.Errorf("the cluster answered with code %d: another version runs there", res.Code)
+}
+
+// atMaxReady reports whether a queue's MaxReady has refused a command. That limit has no BoundID, but the
+// texts of refusals never change.
+func atMaxReady(res command.Result) bool {
+	return res.Code == command.Full && strings.HasPrefix(res.Exhausted(), "tasks of the queue that are not started")
 }
 
 // Cancel has its answer read by judge, also the one that consensus.Retry gets later: a caller sees
@@ -175,6 +185,7 @@ const (
 	maxWaiting      = 16384     // submissions in the outbox
 	maxWaitingBytes = 64 << 20  // and theirs
 	taskBytes       = 64        // about what a task takes beside its payload
+	maxCommand      = 2 << 20   // bytes that the cluster accepts in one command
 )
 
 // Submit leaves the tasks in the outbox and waits until a flight has taken them along. Delays and
@@ -193,6 +204,11 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 		s.size += sizeOf(&s.tasks[i])
 	}
 	s.size += len(specs[0].Carry) // all have the same, which is sent once
+	if s.size > maxCommand {      // the estimate is too high to refuse by
+		if size := len(command.Encode(&command.Submit{Queue: d.Name, Tasks: s.tasks})); size > maxCommand {
+			return nil, fmt.Errorf("%w; %s", check.TooLarge("the batch with the keys and options of its tasks", size, maxCommand), check.SplitBatch)
+		}
+	}
 	d.mu.Lock()
 	// A bound that is met means that the cluster does not commit. Waiting here would only move
 	// the queue into goroutines.
@@ -433,6 +449,9 @@ func submitRefused(res command.Result) error {
 }
 
 func submitted(res command.Result, want int) (a command.SubmitAnswer, err error) {
+	if atMaxReady(res) && uint64(want) > res.N {
+		return a, check.AboveMaxReady(want, int(res.N))
+	}
 	if err := submitRefused(res); err != nil {
 		return a, err
 	}

@@ -71,7 +71,6 @@ type claim struct {
 	progress *command.TaskProgress   // the last report of its handler
 	stage    stage
 	lendable bool
-	cleared  bool // see command.Assigned
 	stopping bool // its handler here is told that its task was cancelled
 	revoked  bool // the thief is told that its task was cancelled
 	settled  bool // the ledger has the end that the thief has reported
@@ -112,14 +111,6 @@ func (h *hand) borrowed() bool { return h.session == 0 }
 
 func (h *hand) Local() bool  { return false }
 func (h *hand) Stolen() bool { return h.borrowed() }
-
-// Cleared reports whether the job's lost workers no longer count against it.
-func (h *hand) Cleared(j *executor.Job) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	c := h.current(j)
-	return c != nil && c.cleared
-}
 
 // handOf returns the claims that a job belongs to, or nil if its queue is volatile.
 func handOf(j *executor.Job) *hand {
@@ -218,7 +209,7 @@ func (h *hand) assigned(a command.Assignment) {
 		if old := h.claims[t.ID]; old != nil {
 			h.move(old, closed)
 		}
-		c := &claim{job: h.job(t), lendable: t.Lendable, cleared: t.Cleared}
+		c := &claim{job: h.job(t), lendable: t.Lendable}
 		h.move(c, queued)
 		h.claims[t.ID] = c
 		if t.Confirm { // acknowledged passes it on to the workers
@@ -246,7 +237,7 @@ func (h *hand) job(t *command.Assigned) *executor.Job {
 	return &executor.Job{
 		ID: taskid.Durable(t.ID), Number: uint64(t.ID), Claim: t.Claim,
 		Attempt: int32(t.Attempt), Failed: int32(t.Attempt) - 1 - int32(t.Lost),
-		OrderKey: t.OrderKey, Submitted: t.Submitted, Deadline: deadline, Payload: t.Payload, Checkpoint: t.Checkpoint, Carry: t.Carry, Owner: h,
+		OrderKey: t.OrderKey, Submitted: t.Submitted, Deadline: deadline, Payload: t.Payload, Checkpoint: t.Checkpoint, Carry: t.Carry, Owner: h, Assigned: t,
 		Limits: executor.Limits{Attempts: int(t.Own.Attempts), Timeout: time.Duration(t.Own.Timeout)}.OrNil(),
 	}
 }
@@ -293,12 +284,12 @@ func endOf(j *executor.Job, v executor.Outcome) command.End {
 	}
 	return command.End{
 		ID: command.TaskID(j.Number), Claim: j.Claim, How: command.TaskEnd(v.End), Delay: uint64(v.Delay),
-		Err: v.Err, Result: v.Result, Checkpoint: v.Checkpoint, Reader: v.Reader, Interrupted: interrupted,
+		Err: v.Err, Result: v.Result, Checkpoint: v.Checkpoint, Reader: v.Reader, Interrupted: interrupted, Unstarted: v.Unstarted,
 	}
 }
 
 func (d *Queue) Release(j *executor.Job) {
-	handOf(j).end(j, command.End{ID: command.TaskID(j.Number), Claim: j.Claim, How: command.EndRelease})
+	handOf(j).end(j, command.End{ID: command.TaskID(j.Number), Claim: j.Claim, How: command.EndRelease, Unstarted: true})
 }
 
 // Refill is called when a worker ran out of work, and when there are others.
@@ -368,7 +359,7 @@ func (h *hand) revoke(id command.TaskID, token command.Token, cause error) {
 		c.loan.revoke(c)
 	default:
 		h.move(c, closed)
-		h.report(command.End{ID: id, Claim: token, How: command.EndRelease})
+		h.report(command.End{ID: id, Claim: token, How: command.EndRelease, Unstarted: true})
 	}
 	h.mu.Unlock()
 	if cancel != nil {
@@ -384,7 +375,7 @@ func (h *hand) disown(id command.TaskID, token command.Token) {
 		return
 	}
 	h.refused[token] = struct{}{}
-	h.report(command.End{ID: id, Claim: token, How: command.EndRelease})
+	h.report(command.End{ID: id, Claim: token, How: command.EndRelease, Unstarted: true})
 }
 
 // reported waits until the ledger has the end of every claim.

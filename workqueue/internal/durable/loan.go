@@ -1,13 +1,13 @@
 package durable
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
-	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
 )
@@ -66,14 +66,11 @@ func (h *hand) delegate(key loanKey, claims []*claim) {
 func (l *loan) parcel() []byte {
 	a := command.Assignment{Tasks: make([]command.Assigned, len(l.order))}
 	for i, c := range l.order {
-		j, own := c.job, c.job.OwnLimits()
-		a.Tasks[i] = command.Assigned{
-			ID: command.TaskID(j.Number), Claim: j.Claim, Attempt: uint64(j.Attempt), Lost: uint64(j.Attempt - 1 - j.Failed),
-			OrderKey: j.OrderKey, Submitted: j.Submitted, Payload: j.Payload, Checkpoint: j.Checkpoint, Carry: j.Carry,
-			Own: command.Allowance{Attempts: uint32(own.Attempts), Timeout: uint64(own.Timeout)},
-		}
-		if j.Deadline != 0 {
-			a.Tasks[i].Left = uint64(max(time.Until(time.Unix(0, j.Deadline)), 1))
+		t := &a.Tasks[i]
+		*t = *c.job.Assigned
+		t.Lendable, t.Confirm = false, false // both concern only the owner of the claim
+		if deadline := c.job.Deadline; deadline != 0 {
+			t.Left = uint64(max(time.Until(time.Unix(0, deadline)), 1))
 		}
 	}
 	return command.Encode(&a)
@@ -237,20 +234,22 @@ func (h *hand) answerRepay(ctx context.Context, key loanKey, f *command.Finish) 
 	return command.Encode(&a), nil
 }
 
-// repaid passes on what a thief says of a task; a copy changes nothing. It is made anew from what a
-// handler can have caused, since one end that the ledger finds wrong would keep all of the node's from it.
+// repaid passes on a thief's whole report on a task, and ignores duplicates. It drops a report that no
+// handler can have caused, because one invalid end would make the cluster refuse all that are sent with it.
 // h.mu is held.
 func (h *hand) repaid(l *loan, said *command.End) {
 	c := l.claims[said.Claim]
 	if c == nil || c.stage != onLoan || said.How < command.EndDone || said.How > command.EndCheckpoint || max(len(said.Result), len(said.Checkpoint)) > check.MaxResult {
 		return
 	}
-	v := executor.Outcome{End: executor.Disposition(said.How), Delay: time.Duration(said.Delay), Err: check.Truncate(said.Err, check.MaxText), Result: said.Result, Checkpoint: said.Checkpoint}.Clone()
+	end := *said
+	end.ID, end.Node, end.To = command.TaskID(c.job.Number), l.key.thief, 0
+	end.Err, end.Result, end.Checkpoint = check.Truncate(end.Err, check.MaxText), bytes.Clone(end.Result), bytes.Clone(end.Checkpoint)
 	if said.Progress.Reported {
 		c.progress = new(said.Progress)
 	}
 	if said.How == command.EndCheckpoint {
-		h.note(c.job, v.Checkpoint)
+		h.note(c.job, end.Checkpoint)
 		return
 	}
 	h.move(c, closed)
@@ -261,8 +260,6 @@ func (h *hand) repaid(l *loan, said *command.End) {
 		}
 		l.tell()
 	}
-	end := endOf(c.job, v)
-	end.Node, end.Reader = l.key.thief, said.Reader
 	c.addProgress(&end)
 	h.report(end)
 }

@@ -59,13 +59,22 @@ func (w *worker) batchLoop() {
 		if w.retired() {
 			break
 		}
-		w.weigh(w.pool.batch.Size, 0)
+		w.weigh(w.freeRoom(), 0)
 		x.Source.Refill()
 	}
 	w.weigh(1, 0)
 	w.finished = true
 	w.ended()
 	x.Source.Refill()
+}
+
+// freeRoom is how many jobs the worker asks for between batches. Jobs that run alone come in series, as
+// after a failed batch. Asking for a full batch each time would fetch and hand back all the others.
+func (w *worker) freeRoom() int {
+	if w.alone {
+		return 1
+	}
+	return w.pool.batch.Size
 }
 
 // weigh records how many jobs the worker has room for, and how many it has that Running does not count.
@@ -161,7 +170,7 @@ func (b *Batch) leave(a *batchAttempt) {
 	case b.open > 0:
 		b.worker.weigh(b.open, b.open-1)
 	case !b.hung:
-		b.worker.weigh(b.worker.pool.batch.Size, 0)
+		b.worker.weigh(b.worker.freeRoom(), 0)
 	}
 }
 

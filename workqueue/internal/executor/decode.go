@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
@@ -19,7 +20,8 @@ import (
 
 // A worker that cannot decode a payload hands the task back without using an attempt, and names its
 // reader: a number for the payload types that the node handles. The task then goes to other readers
-// only. Where that cannot be recorded, as at cluster version 1, the task is delayed instead.
+// only, and from cluster version 5 on also to workers that started later, whose decoders may have changed.
+// Where that cannot be recorded, as at cluster version 1, the task is delayed instead.
 
 // textUndecodable begins the error of such a task. A volatile task's origin recognizes the outcome by
 // it, because the report of a thief has no field for that.
@@ -56,6 +58,7 @@ func (r *Readers) Use(e *Env, t reflect.Type) (done func()) {
 		if p.shape, p.opaque = wire.Shape(t); p.opaque {
 			p.shape += e.Instance
 		}
+		p.shape += version.Newest * (command.ReaderGeneration + 1) // an earlier release may have refused more
 		if r.types == nil {
 			r.types = map[reflect.Type]*payloadType{}
 		}
@@ -134,7 +137,7 @@ const (
 func (x *Executor) Decline(t reflect.Type, j *Job, err error) Outcome {
 	decodable, opaque := x.Readers.inspect(t, j.Payload)
 	if decodable {
-		return Outcome{End: Snooze, Delay: minDeclineDelay}
+		return Outcome{End: Snooze, Unstarted: true, Delay: minDeclineDelay}
 	}
 	x.Metrics.Ended(recorder.Undecodable, 1)
 	if opaque {
@@ -145,7 +148,7 @@ func (x *Executor) Decline(t reflect.Type, j *Job, err error) Outcome {
 	// The task does not count how often it was declined, so the delay grows with its age.
 	delay := min(max(time.Since(time.Unix(0, j.Submitted))/4, minDeclineDelay), maxDeclineDelay)
 	return Outcome{
-		End: Snooze, Delay: delay/2 + rand.N(delay/2), Reader: x.Readers.ID.Load(),
+		End: Snooze, Unstarted: true, Delay: delay/2 + rand.N(delay/2), Reader: x.Readers.ID.Load(),
 		Err: check.Truncate(textUndecodable+x.env.Self+": "+text, check.MaxText),
 	}
 }

@@ -40,8 +40,13 @@ func (w *worker) fill() []*Job {
 		return nil
 	}
 	jobs := []*Job{first}
-	if x.runsAlone(first) {
+	narrowed := w.alone
+	if w.alone = x.runsAlone(first); w.alone {
 		return jobs
+	}
+	if narrowed {
+		w.weigh(size, 1)
+		x.Source.Refill()
 	}
 	due := time.Now().Add(w.pool.batch.Wait)
 	timer := time.NewTimer(w.pool.batch.Wait)
@@ -61,12 +66,28 @@ func (w *worker) fill() []*Job {
 			break
 		}
 		if x.runsAlone(j) {
-			x.inbox.unshift(j)
-			x.wake()
-			x.watch()
-			break
+			return x.fillAround(j, jobs, size)
 		}
 	}
+	return jobs
+}
+
+// fillAround completes a batch without waiting, because it has met a job that runs alone. Such jobs stay
+// first in line, and the others that are ready join the batch so that they need not be handed back.
+func (x *Executor) fillAround(alone *Job, jobs []*Job, size int) []*Job {
+	skipped, ready := []*Job{alone}, make([]*Job, size-len(jobs))
+	for _, j := range ready[:x.Pull(ready)] {
+		if x.runsAlone(j) {
+			skipped = append(skipped, j)
+		} else {
+			jobs = append(jobs, j)
+		}
+	}
+	for _, j := range slices.Backward(skipped) {
+		x.inbox.unshift(j)
+	}
+	x.wake()
+	x.watch()
 	return jobs
 }
 
@@ -83,7 +104,7 @@ func (w *worker) longestWait(j *Job) time.Duration {
 	return wait
 }
 
-func lostTwice(j *Job) bool { return j.Attempt-1-j.Failed >= 2 }
+func lostTwice(j *Job) bool { return j.Lost() >= 2 }
 
 // runsAlone reports whether a job must be a batch of its own, because only then does its next failure
 // point at it. That applies to a durable task after two lost workers, while an earlier attempt hangs, and
@@ -93,8 +114,5 @@ func (x *Executor) runsAlone(j *Job) bool {
 	return x.Options.Durable && lostTwice(j) && !cleared(j) || last || x.HungHandlers(j.ID) > 0
 }
 
-// cleared reports whether the job's owner knows that its lost workers no longer count, as after outages.
-func cleared(j *Job) bool {
-	o, ok := j.Owner.(interface{ Cleared(*Job) bool })
-	return ok && o.Cleared(j)
-}
+// cleared reports whether the job's lost workers no longer count, as after outages.
+func cleared(j *Job) bool { return j.Assigned != nil && j.Assigned.Cleared }

@@ -82,7 +82,7 @@ func (x *Executor) begin(ctx context.Context, j *Job) (context.Context, context.
 	delay := max(backoff(x.Options, max(int(j.Failed), 1), queuetype.ErrTimeout), time.Second)
 	x.warn("postponed", j, "a task is postponed because too many handlers hang on this node; check what they wait for, or restart the node",
 		"its earlier attempts ignored their context and still run", "retry_in", delay)
-	x.Source.End(j, Outcome{End: Snooze, Delay: delay})
+	x.Source.End(j, Outcome{End: Snooze, Unstarted: true, Delay: delay})
 	return nil, nil, false
 }
 

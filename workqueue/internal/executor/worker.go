@@ -39,6 +39,7 @@ type worker struct {
 	due             <-chan time.Time      // of the batch that it fills
 	overdue         bool                  // due has fired
 	extraRoom, held int                   // see weigh
+	alone           bool                  // its last batch was a job that runs alone
 }
 
 func newWorker(p *pool) *worker {

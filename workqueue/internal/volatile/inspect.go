@@ -29,7 +29,7 @@ func (v *Queue) withEntry(id queuetype.TaskID, f func(*shard, *entry) error) err
 // Info is what the origin knows of a task. Its fields are those of workqueue.TaskInfo.
 type Info struct {
 	State, Node, Err string
-	Attempts         int
+	Attempts, Lost   int
 	Submitted        time.Time
 	Waiting          queuetype.Waiting
 	Limits           executor.Limits
@@ -47,7 +47,7 @@ func (v *Queue) Info(id queuetype.TaskID) (Info, error) {
 		}
 		r, j := e.record, e.record.job
 		i.Attempts, i.Submitted, i.Payload = int(j.Attempt)-1, time.Unix(0, j.Submitted), j.Payload
-		i.Limits = j.OwnLimits()
+		i.Limits, i.Lost = j.OwnLimits(), j.Lost()
 		switch {
 		case r.state == isRunning:
 			i.State, i.Attempts, i.Node = "running", int(j.Attempt), v.engine.Self

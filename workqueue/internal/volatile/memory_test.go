@@ -172,3 +172,38 @@ func TestAStolenTaskThatWasInHandGoesBackWhenNobodyWorks(t *testing.T) {
 		require.EqualValues(t, 1, v.engine.Peers.(*oneOther).reports.Load())
 	})
 }
+
+func TestDeadAndDelayedTasksKeepNoPages(t *testing.T) {
+	withQueue(t, func(t *testing.T, v *Queue) {
+		v.Options.Settings.DeadRetention = 3 * time.Hour
+		ids := fill(t, v, 2000, executor.Spec{At: time.Now().Add(24 * time.Hour)})
+		for i, id := range ids {
+			require.NoError(t, v.withEntry(id, func(sh *shard, e *entry) error {
+				if i%20 == 1 {
+					v.finish(sh, e.record, isDead, queuetype.Result{State: "dead"})
+				} else if i%20 > 1 {
+					v.finish(sh, e.record, isDone, queuetype.Result{State: "done"})
+				}
+				return nil
+			}))
+		}
+		requireStrays := func(after time.Duration, want int) {
+			time.Sleep(after)
+			v.forget()
+			for i := range v.shards {
+				require.Zero(t, len(v.shards[i].pages))
+				want -= len(v.shards[i].strays)
+			}
+			require.Zero(t, want)
+		}
+		requireStrays(2*time.Hour, 200)
+		finishAll(t, v, fill(t, v, 100, executor.Spec{})) // on pages that were dissolved
+		for i := 0; i < len(ids); i += 20 {
+			require.NoError(t, v.Cancel(t.Context(), ids[i], "no"))
+			r, err := v.Wait(t.Context(), ids[i+1])
+			require.NoError(t, err)
+			require.Equal(t, "dead", r.State)
+		}
+		requireStrays(2*time.Hour, 0)
+	})
+}
