@@ -27,7 +27,8 @@ func (a *absence) note(c *Client) {
 		a.since = time.Now()
 	case !a.told && time.Since(a.since) >= patience:
 		a.told = true
-		c.cfg.Logger.Warn("consensus: no quorum, calls wait for one", "for", time.Since(a.since).Round(time.Second), "why", c.host.Why())
+		c.cfg.Logger.Warn("consensus: no quorum, calls wait for one", "for", time.Since(a.since).Round(time.Second), "why", c.host.Why(),
+			"see", "clatter's docs/operations.md#troubleshooting or, on Kubernetes, docs/kubernetes.md#when-no-pod-is-ready")
 	}
 }
 
