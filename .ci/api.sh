@@ -1,4 +1,4 @@
-# Sourced by .ci/run: checks the API's generated code and the clients in other languages, and runs those against agents.
+# Sourced by .ci/run and .ci/long: checks the API's generated code and the clients in other languages, and runs those against agents.
 
 # conda-forge also supplies Python, with mypy, and Node.js, because Debian's is too old for ESLint.
 need_api_tools() {
@@ -26,13 +26,19 @@ need_nginx() {
 	dpkg -x "$tmp"/nginx_*.deb "$tmp/nginx"
 }
 
+# lint_python DIR lints and type-checks the Python files in a directory.
+lint_python() (
+	cd "$1"
+	ruff check --no-cache --quiet ./*.py
+	ruff format --no-cache --quiet --diff ./*.py
+	mypy --cache-dir "$tmp/mypy" --strict --python-version 3.10 ./*.py
+)
+
 # lint_clients checks a copy, so that node_modules and the tools' caches stay out of the checkout.
 lint_clients() (
 	cp examples/clients/clatter.{py,mjs} "$1"/*.{py,mjs,toml} "$1"/tsconfig.json "$tmp"
 	cd "$tmp"
-	ruff check --quiet ./*.py
-	ruff format --quiet --diff ./*.py
-	mypy --strict --python-version 3.10 ./*.py
+	lint_python .
 	node_modules/.bin/eslint --max-warnings 0 ./*.mjs
 	node_modules/.bin/tsc
 )

@@ -1,4 +1,4 @@
-# Three replicas without data volumes; see docs/production.md. Volumes are safer, as docs/forming.md
+# Three replicas without data volumes; see docs/kubernetes.md. Volumes are safer, as docs/forming.md
 # explains, and ../kubernetes has them. Make the secret first:
 #
 #   kubectl create secret generic fleet --from-literal=secret=$(openssl rand -hex 32)
@@ -40,11 +40,12 @@ spec:
   template:
     metadata: {labels: {app: fleet}}
     spec:
-      terminationGracePeriodSeconds: 30   # node.Run takes up to 25 s
+      terminationGracePeriodSeconds: 35   # 5 s for preStop, then up to 25 s for node.Run
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
+          minDomains: 3            # equal to replicas, so that a drain never puts two pods together; remove it on a cluster of one machine
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor
           labelSelector: {matchLabels: {app: fleet}}
@@ -52,6 +53,7 @@ spec:
       containers:
         - name: fleet
           image: registry.example/fleet
+          lifecycle: {preStop: {sleep: {seconds: 5}}}   # the pod serves until Services have stopped sending it requests
           env:
             - {name: CLATTER_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: CLATTER_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
@@ -65,7 +67,7 @@ spec:
             - {name: CLATTER_BACKUP_DIR, value: "/backups"}
           ports:
             - {name: admin, containerPort: 8081}   # probes, metrics and the dashboard: do not expose it
-            - {name: clatter, containerPort: 7946, protocol: UDP}
+            # Port 7946 is left out: kubectl refuses to forward a port that is declared only for UDP.
           resources:
             requests: {cpu: 250m, memory: 512Mi}   # any pod may come to hold the whole state
           startupProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 2, failureThreshold: 30}

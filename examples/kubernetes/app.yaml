@@ -1,4 +1,4 @@
-# Three replicas that form one cluster. Make the secret first:
+# Three replicas that form one cluster; see docs/kubernetes.md. Make the secret first:
 #
 #   kubectl create secret generic visits --from-literal=secret=$(openssl rand -hex 32)
 apiVersion: v1
@@ -6,7 +6,7 @@ kind: Service
 metadata:
   name: visits-peers
 spec:
-  clusterIP: None                  # its name is the addresses of all pods
+  clusterIP: None                  # its name resolves to all pods that have an address
   publishNotReadyAddresses: true   # they find each other before any of them is ready
   selector: {app: visits}
   ports: [{name: clatter, port: 7946, protocol: UDP}]
@@ -27,19 +27,19 @@ spec:
   serviceName: visits-peers
   replicas: 3
   podManagementPolicy: Parallel    # one alone cannot found the cluster that makes it ready
-  updateStrategy: {type: OnDelete} # run rollout.sh: a RollingUpdate would stop a pod while another is down
+  updateStrategy: {type: RollingUpdate}   # update only while all pods are ready: it ignores the budget
   selector: {matchLabels: {app: visits}}
   template:
     metadata: {labels: {app: visits}}
     spec:
-      terminationGracePeriodSeconds: 30   # main.go takes up to 5 s for requests and 20 s for Leave
+      terminationGracePeriodSeconds: 35   # 5 s for preStop, then up to 5 s for requests and 20 s for Leave
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532                    # makes the data volume writable and the secret readable
         fsGroupChangePolicy: OnRootMismatch
-      affinity:
+      affinity:                           # remove this block on a cluster of one machine
         podAntiAffinity:
           # Two voters on one machine would fail together. This needs a machine for each replica.
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -53,6 +53,7 @@ spec:
       containers:
         - name: visits
           image: registry.example/visits
+          lifecycle: {preStop: {sleep: {seconds: 5}}}   # the pod serves until Services have stopped sending it requests
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
@@ -62,7 +63,7 @@ spec:
           ports:
             - {name: http, containerPort: 8080}
             - {name: admin, containerPort: 8081}   # metrics and the report: do not expose it
-            - {name: clatter, containerPort: 7946, protocol: UDP}
+            # Port 7946 is left out: kubectl refuses to forward a port that is declared only for UDP.
           # A node reads its state before it serves anything. This allows 5 minutes for that.
           startupProbe: {httpGet: {path: /clatter/livez, port: admin}, periodSeconds: 2, failureThreshold: 150}
           livenessProbe: {httpGet: {path: /clatter/livez, port: admin}}

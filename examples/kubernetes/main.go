@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -27,7 +29,8 @@ func main() {
 		Listen:     ":7946",
 		Advertise:  net.JoinHostPort(os.Getenv("POD_IP"), "7946"),
 		Join:       []string{"dns://" + os.Getenv("PEERS")}, // the headless service: all pods, also those that are not ready
-		Expect:     3,
+		Expect:     expect(os.Getenv("POD_NAME")),
+		TCP:        node.TCPAccept, // for the command line, through kubectl port-forward
 		SecretFile: os.Getenv("SECRET_FILE"),
 	}
 	if err := run(ctx, cfg, ":8080", ":8081"); err != nil {
@@ -35,7 +38,17 @@ func main() {
 	}
 }
 
-// Together these stay below terminationGracePeriodSeconds in app.yaml.
+// expect lets only the first three pods bootstrap a cluster. DNS omits pods that wait for a machine
+// or a volume, so three later pods could otherwise start a second, empty cluster.
+func expect(pod string) int {
+	const first = 3
+	if ordinal, err := strconv.Atoi(pod[strings.LastIndex(pod, "-")+1:]); err == nil && ordinal >= first {
+		return 0
+	}
+	return first
+}
+
+// Together with the preStop sleep, these stay below terminationGracePeriodSeconds in app.yaml.
 const (
 	shutdownTime = 5 * time.Second  // for open requests
 	leaveTime    = 20 * time.Second // for the node to hand over its work and its vote

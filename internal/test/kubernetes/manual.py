@@ -1,0 +1,25 @@
+"""Reads docs/kubernetes.md, so that scenarios run the commands that users copy."""
+
+import re
+
+from kube import CHECKOUT
+
+PAGE = (CHECKOUT / "docs/kubernetes.md").read_text()
+POINTER = "docs/kubernetes.md#when-no-pod-is-ready"
+
+
+def section(heading: str) -> str:
+    return PAGE.split(f"# {heading}\n")[1].split("\n#")[0]
+
+
+def commands(heading: str, fleet: bool) -> list[str]:
+    """Returns the shell blocks of a section, with the names of the chosen example."""
+    text = section(heading)
+    if fleet:
+        text = text.replace("statefulset/", "deployment/").replace("visits", "fleet")
+    return re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
+
+
+def reasons(heading: str) -> list[str]:
+    """Returns the logged reasons for which the table at POINTER leads to a section."""
+    return re.findall(rf"^\| `(.*?)`.*\[{heading}\]", section("When no pod is ready"), re.MULTILINE)

@@ -1,0 +1,383 @@
+"""The scenarios. "set" ones use examples/kubernetes, and "fleet" ones use examples/fleet."""
+
+import time
+from collections.abc import Callable
+from enum import Enum, auto
+
+import manual
+from trial import Trial, is_ready
+
+
+class Promise(Enum):
+    SEAMLESS = auto()  # A pod is always ready, and no request fails.
+    RECOVERS = auto()
+
+
+Scenario = Callable[[Trial], None]
+SCENARIOS: dict[str, tuple[Scenario, Promise]] = {}
+RECREATE = (r"rollingUpdate: \{.*", "type: Recreate")
+NO_PRESTOP = (r" +lifecycle: .*\n", "")
+
+
+def scenario(promise: Promise, *examples: str) -> Callable[[Scenario], Scenario]:
+    def register(function: Scenario) -> Scenario:
+        for example in examples:
+            SCENARIOS[f"{example}-{function.__name__.replace('_', '-')}"] = function, promise
+        return function
+
+    return register
+
+
+def restart(t: Trial) -> None:
+    old = t.uids()
+    t.kubectl(f"rollout restart {t.workload}")
+    t.kubectl(f"rollout status {t.workload}")
+    t.settle(without=old)
+
+
+def delete_pods(t: Trial) -> set[str]:
+    old = t.uids()
+    t.kubectl("delete pods --all --wait=false")
+    return old
+
+
+def backing_off(t: Trial) -> int:
+    return sum("BackOff" in str(p["status"]) for p in t.pods())
+
+
+def kill_pods(t: Trial) -> None:
+    t.may_lose = t.fleet  # the writes since the last backup
+    t.kubectl("annotate pods --all rig/kill=1")
+    t.wait("restarts", lambda: sum(p["status"]["containerStatuses"][0]["restartCount"] for p in t.pods()) >= 3)
+
+
+def stall_rollout(t: Trial, tag: str = "missing") -> None:
+    t.image(tag)
+    t.wait("one failing pod", lambda: backing_off(t) == 1)
+
+
+def undo(t: Trial) -> None:
+    t.kubectl(f"rollout undo {t.workload}")
+    t.kubectl(f"rollout status {t.workload}")
+    t.settle()
+
+
+def pin_volumes(t: Trial) -> list[str]:
+    """Ties each volume to its pod's machine, as a local disk is, and returns the machines."""
+    machines = [p["spec"]["nodeName"] for p in t.pods()]
+    for volume, machine in zip(
+        t.kubectl("get pvc -o jsonpath={.items[*].spec.volumeName}").split(), machines, strict=True
+    ):
+        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [machine]}]}
+        t.patch(f"pv/{volume}", {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}})
+    return machines
+
+
+def require_spread(t: Trial) -> None:
+    machines = t.voter_machines()
+    t.require(0 < len(machines) == len(set(machines)), f"the voters run on {machines}")
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def port_forward(t: Trial) -> None:
+    """Connects through each pod, because only one of them is the leader."""
+    t.apply()
+    script = manual.commands("Using the command line", t.fleet)[1]
+    for target in [t.workload, *(f"pod/{p['metadata']['name']}" for p in t.pods())]:
+        output = t.tunneled(script + "clatter voters; test -s cluster.backup; rm cluster.backup", target)
+        t.require("1 more voter failure" in output, f"the status through {target} is incomplete")
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def one_machine(t: Trial) -> None:
+    key = "minDomains" if t.fleet else "affinity"
+    t.require(f"`{key}`" in manual.section("A cluster of one machine"), f"the manual does not name {key}")
+    t.apply((rf"(?m)^( +){key}:.*\n(\1 .*\n)*", ""), nodes=1)
+    restart(t)
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def start_with_6(t: Trial) -> None:
+    t.apply(("replicas: 3", "replicas: 6"), nodes=6, settle=False)
+    t.settle(6)
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def rolling(t: Trial) -> None:
+    t.apply(nodes=3)
+    restart(t)
+    old = t.uids()
+    undo(t)
+    t.settle(without=old)
+    require_spread(t)
+
+
+@scenario(Promise.RECOVERS, "set", "fleet")
+def rolling_no_prestop(t: Trial) -> None:
+    """Confirms the manual's reason for the sleep, and that the load notices refused requests."""
+    t.apply(NO_PRESTOP)
+    restart(t)
+    t.require(t.failed > 0, "no request failed")
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def rolling_bad_image(t: Trial) -> None:
+    t.apply()
+    for tag in ("missing", "crash"):
+        stall_rollout(t, tag)
+        code, _ = t.run("kubectl", "rollout", "status", t.workload, "--timeout=15s")
+        t.require(code != 0, "rollout status reported success for a bad image")
+        undo(t)
+
+
+@scenario(Promise.RECOVERS, "set", "fleet")
+def rolling_repair(t: Trial) -> None:
+    """The first manifest names an image that does not exist, and the user corrects it."""
+    t.apply((r"image: \S+", r"\g<0>:missing"), settle=False)
+    t.wait("three failing pods", lambda: backing_off(t) == 3)
+    t.image("2")
+    t.follow_logs("Replacing pods that cannot start")
+
+
+@scenario(Promise.RECOVERS, "set")
+def rolling_one_down(t: Trial) -> None:
+    """Measures the risk that the manual states: an update while visits-0 has no machine."""
+    t.apply(nodes=3)
+    node = pin_volumes(t)[0]
+    t.kubectl(f"drain {node}")
+    old = {p["metadata"]["uid"] for p in t.pods()[-2:]}
+    t.image("2")
+    if t.within(20, lambda: old - t.uids()):
+        t.notes.append("the controller stopped a second voter")
+        t.within(90, lambda: not old & t.uids() and sum(map(is_ready, t.pods())) == 2)
+    t.kubectl(f"uncordon {node}")
+    t.settle(without=old)
+
+
+@scenario(Promise.RECOVERS, "set")
+def bad_image_one_down(t: Trial) -> None:
+    """The worst case of that risk: an undo must restore the quorum while visits-0 still has no machine."""
+    t.apply(nodes=3)
+    node = pin_volumes(t)[0]
+    t.kubectl(f"drain {node}")
+    stall_rollout(t)
+    t.kubectl(f"rollout undo {t.workload}")
+    t.require(t.serves(), "the undo did not restore the quorum")
+    t.kubectl(f"uncordon {node}")
+    t.settle()
+
+
+@scenario(Promise.SEAMLESS, "fleet")
+def drain_5_pods(t: Trial) -> None:
+    """There is no spare machine, and minDomains is raised as the manual says."""
+    t.apply((r"(replicas|minDomains): 3", r"\1: 5"), settle=False)
+    t.settle(5)
+    for node in t.voter_machines():
+        t.kubectl(f"drain {node}")
+        require_spread(t)
+        t.kubectl(f"uncordon {node}")
+        t.settle(5)
+    require_spread(t)
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def drain(t: Trial) -> None:
+    """Drains the machines of all three pods in turn, as an upgrade of Kubernetes does."""
+    t.apply(nodes=4)
+    old = t.uids()
+    for node in [p["spec"]["nodeName"] for p in t.pods()]:
+        t.kubectl(f"drain {node}")
+        require_spread(t)
+        t.kubectl(f"uncordon {node}")
+    t.settle(without=old)
+    require_spread(t)
+
+
+@scenario(Promise.SEAMLESS, "set", "fleet")
+def scale_3_5_3(t: Trial) -> None:
+    t.apply()
+    for _ in range(2):  # The second round finds the old volumes.
+        voters = [p["metadata"]["name"] for p in t.pods()]
+        t.scale(5)
+        time.sleep(8)
+        t.kubectl("delete pod", *voters[:2])  # Their votes move to the pods that will be removed.
+        t.settle(5)
+        t.clatter("voters")
+        t.scale(3)
+
+
+@scenario(Promise.RECOVERS, "set", "fleet")
+def scale_3_1_3(t: Trial) -> None:
+    """Scales straight to one, which costs a StatefulSet its quorum."""
+    t.apply()
+    t.scale(1, settle=t.fleet)
+    if t.fleet:
+        t.scale(3)
+    else:
+        t.follow_logs("Undoing a scale-down")
+
+
+@scenario(Promise.SEAMLESS, "set")
+def scale_3_2_1_3(t: Trial) -> None:
+    t.apply()
+    t.tunneled(manual.commands("Scaling a StatefulSet to one", t.fleet)[0], "pod/visits-0")
+    t.settle(1)
+    t.scale(3)
+
+
+@scenario(Promise.RECOVERS, "set", "fleet")
+def scale_3_0_3(t: Trial) -> None:
+    t.apply()
+    t.scale(0)
+    t.scale(3)
+
+
+@scenario(Promise.RECOVERS, "set")
+def scale_3_0_6(t: Trial) -> None:
+    """The pods with the old volumes have to wait for their machines, and three new ones start first."""
+    t.apply(nodes=6)
+    machines = pin_volumes(t)
+    t.scale(0)
+    t.kubectl("cordon", *machines)
+    t.scale(6, settle=False)
+    t.wait("three new pods", lambda: sum(p["status"]["phase"] == "Running" for p in t.pods()) == 3)
+    t.require(not t.serves(45), "the new pods started a second, empty cluster")
+    t.kubectl("uncordon", *machines)
+    t.settle(6)
+
+
+@scenario(Promise.RECOVERS, "set")
+def ordered_ready(t: Trial) -> None:
+    """Confirms the manual's reason for Parallel."""
+    t.apply(("Policy: Parallel", "Policy: OrderedReady"), settle=False)
+    t.require(not t.serves(45) and len(t.pods()) == 1, "OrderedReady got past the first pod")
+    t.notes.append("stays at one unready pod, as the manual says")
+
+
+@scenario(Promise.RECOVERS, "set", "fleet")
+def delete_all(t: Trial) -> None:
+    t.apply()
+    for _ in range(2):
+        t.settle(without=delete_pods(t))
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def delete_all_no_prestop(t: Trial) -> None:
+    """The old pods have left before their replacements start."""
+    t.apply(NO_PRESTOP)
+    t.settle(without=delete_pods(t))
+
+
+@scenario(Promise.RECOVERS, "set", "fleet")
+def kill_all(t: Trial) -> None:
+    t.apply()
+    kill_pods(t)
+    t.settle()
+
+
+@scenario(Promise.SEAMLESS, "set")
+def lose_volume(t: Trial) -> None:
+    t.apply()
+    for name in ("visits-0", "visits-1", "visits-2"):
+        t.kubectl(f"delete pvc/data-{name} pod/{name}")
+        t.settle()
+
+
+@scenario(Promise.SEAMLESS, "fleet")
+def full_surge(t: Trial) -> None:
+    t.apply(("maxSurge: 1", "maxSurge: 100%"))
+    for _ in range(2):
+        restart(t)
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def recreate(t: Trial) -> None:
+    t.apply(RECREATE)
+    for _ in range(2):
+        restart(t)
+
+
+def replace_during_stall(t: Trial) -> None:
+    """All pods are replaced while a rollout waits for an image that does not exist."""
+    stall_rollout(t)
+    old = delete_pods(t)
+    t.wait("old pods to go", lambda: not old & t.uids())
+    t.require(t.serves(), "three good pods served nothing while the failing one was listed")
+    undo(t)
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def stalled_rollout(t: Trial) -> None:
+    t.apply()
+    replace_during_stall(t)
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def stalled_no_prestop(t: Trial) -> None:
+    t.apply(NO_PRESTOP)
+    replace_during_stall(t)
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def stalled_kill_all(t: Trial) -> None:
+    """Without a final backup, the silent pod might hold the state, so a person has to decide."""
+    t.apply()
+    stall_rollout(t)
+    kill_pods(t)
+    t.kubectl(f"rollout undo {t.workload}")
+    t.follow_logs("Replacing pods that cannot start")
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def dead_machine(t: Trial) -> None:
+    """One machine dies and its pod is replaced. Later the service is scaled to zero and back."""
+    t.apply()
+    dead = t.pods()[0]
+    node = dead["spec"]["nodeName"]
+    t.kubectl(f"annotate node {node} rig/power=off")
+    t.wait("a replacement", lambda: len(t.pods()) == 4 and sum(map(is_ready, t.pods())) == 3)
+    t.notes.append(f"outage until the pod was replaced {t.outage():.1f} s")
+    t.clatter("doctor")
+    t.scale(0, settle=False)
+    t.wait("the live pods to stop", lambda: len(t.pods()) == 1)
+    t.scale(3, settle=False)
+    t.require(t.serves(), "three good pods served nothing while the dead machine's pod was listed")
+    t.kubectl(f"delete pod {dead['metadata']['name']} --force")
+    t.settle()
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def two_dead_machines(t: Trial) -> None:
+    """This could be a partition, so the survivor waits until a person deletes the Nodes."""
+    t.apply()
+    t.may_lose = True  # the writes that had not reached the survivor
+    pods, dead = t.pods(), t.voter_machines()[:2]
+    t.kubectl("annotate node", *dead, "rig/power=off")
+    t.await_advice("Removing a dead machine")
+    survivor = next(p["metadata"]["name"] for p in pods if p["spec"]["nodeName"] not in dead)
+    t.tunneled("clatter backup save --stale cluster.backup", f"pod/{survivor}")
+    t.shell(manual.commands("Removing a dead machine", t.fleet)[0].replace("NAME", " ".join(dead)))
+    t.wait("the dead pods to go", lambda: not any(p["spec"].get("nodeName") in dead for p in t.pods()))
+    t.settle()
+
+
+@scenario(Promise.RECOVERS, "fleet")
+def drain_then_dead_machine(t: Trial) -> None:
+    """One of three machines is drained and returns. Later another dies."""
+    t.apply(nodes=4)
+    (spare,) = {f"{t.name}-n{i}" for i in range(4)} - {p["spec"]["nodeName"] for p in t.pods()}
+    t.kubectl(f"cordon {spare}")
+    node = t.pods()[0]["spec"]["nodeName"]
+    t.kubectl(f"drain {node}")
+    time.sleep(10)
+    require_spread(t)
+    t.kubectl(f"uncordon {node}")
+    t.settle()
+    require_spread(t)
+    node = min(set(t.voter_machines()) - {node})
+    t.kubectl(f"annotate node {node} rig/power=off")
+    t.kubectl(f"uncordon {spare}")
+    t.wait("a replacement", lambda: len(t.pods()) > 3)
+    t.require(t.serves(), "the loss of one machine stopped the service")
+    t.kubectl(f"delete node {node}")
+    t.settle()
