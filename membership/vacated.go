@@ -42,14 +42,14 @@ func (l *List) callVacatedSeeds() {
 	}
 }
 
-// vacatedSeed returns the seed that lost its member last, within vacatedFor, and when it did. It returns
-// none on a node that is alone, where the seeker already calls all seeds often.
+// vacatedSeed returns the seed that lost its member last, within vacatedFor, and when it did. A node that is
+// now alone needs this too, because its seeker is still in the long pause that it chose before.
 func (l *List) vacatedSeed() (seed netip.AddrPort, since time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	since = time.Now().Add(-vacatedFor)
 	for _, e := range l.roster.members {
-		if !e.state.present() && e.since.After(since) && slices.Contains(l.seeds, e.addr) && !l.roster.at(e.addr) && l.roster.others() > 0 {
+		if !e.state.present() && e.since.After(since) && slices.Contains(l.seeds, e.addr) && !l.roster.at(e.addr) {
 			seed, since = e.addr, e.since
 		}
 	}

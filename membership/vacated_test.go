@@ -34,3 +34,16 @@ func TestASeedWithoutSeedsIsFoundSoonAfterItsRestart(t *testing.T) {
 		})
 	}
 }
+
+func TestALoneNodeFindsItsRestartedSeed(t *testing.T) {
+	inBubble(t, func(t *testing.T, mem *memnet.Net) {
+		seed, other := bring(t, mem, 0, nil), bring(t, mem, 1, seedsOf(1))
+		defer func() { stopAll(seed, other) }()
+		formed(t, time.Second, seed, other)
+		time.Sleep(time.Second)
+		require.NoError(t, seed.Leave(t.Context()))
+		seed.stop()
+		seed = seed.again(mem)
+		formed(t, 2*time.Second, seed, other)
+	})
+}
