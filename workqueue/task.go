@@ -101,7 +101,7 @@ func encodeChecked(what string, v any, limit int) ([]byte, error) {
 	}
 	// Refused here, where the caller can still be told: a payload that only fails when it is
 	// decoded would fail on every node, attempt after attempt.
-	if err := wire.Check(b, wire.MaxElements); err != nil {
+	if err := wire.CheckReadable(b, reflect.TypeOf(v)); err != nil {
 		return nil, unencodable(what, limit, fmt.Errorf("encode %T: %w", v, err))
 	}
 	return b, nil

@@ -92,7 +92,7 @@ func encode[T any](v T) ([]byte, error) {
 	}
 	b, err := wire.Marshal(v)
 	if err == nil {
-		err = wire.Check(b, wire.MaxElements)
+		err = wire.CheckReadable(b, reflect.TypeFor[T]())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", consensus.ErrInvalid, err)

@@ -10,10 +10,12 @@ import (
 // natures has that of each type that was asked for.
 var natures sync.Map // nature by reflect.Type
 
-// nature is what the encoder may meet in values of a type, of what would never end.
+// nature is what the values of a type must be checked for when they are encoded.
 type nature struct {
 	open   bool // interfaces, which may hold anything
 	circle bool // structs that embed themselves, see endless
+
+	anyKeys bool // maps with interfaces in their keys, which may decode to something that Go cannot hash
 }
 
 func natureOf(t reflect.Type) nature {
@@ -35,6 +37,7 @@ func (n *nature) add(t reflect.Type, seen map[reflect.Type]bool) {
 	case reflect.Interface:
 		n.open = n.open || t != reflect.TypeFor[error]() // which is sent as its text
 	case reflect.Map:
+		n.anyKeys = n.anyKeys || holdsInterface(t.Key())
 		n.add(t.Key(), seen)
 		n.add(t.Elem(), seen)
 	case reflect.Pointer, reflect.Slice, reflect.Array:
@@ -48,6 +51,21 @@ func (n *nature) add(t reflect.Type, seen map[reflect.Type]bool) {
 			n.add(f.Type, seen)
 		}
 	}
+}
+
+// holdsInterface reports whether hashing a decoded key of type t looks into an interface.
+func holdsInterface(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Array:
+		return holdsInterface(t.Elem())
+	case reflect.Struct:
+		for f := range exported(t) {
+			if holdsInterface(f.Type) {
+				return true
+			}
+		}
+	}
+	return t.Kind() == reflect.Interface
 }
 
 // search looks into the interfaces of a value before the encoder does. What stands there may lead to

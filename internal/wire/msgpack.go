@@ -171,6 +171,7 @@ func Unmarshal(b []byte, v any) (err error) {
 	r := readers.Get().(*reader)
 	r.in.Reset(b)
 	r.dec.Reset(&r.in)
+	r.dec.SetMapDecoder(decodeUntypedMap) // Reset has removed it
 	err = r.dec.Decode(v)
 	left := r.in.Len()
 	if err != nil {
