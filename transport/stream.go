@@ -29,6 +29,9 @@ type Stream struct {
 	r   *bufio.Reader
 	buf []byte // of the frame that was read last
 
+	opened   time.Time
+	lastRead atomic.Int64 // nanoseconds after opened
+
 	halves   atomic.Uint32 // sent, received: which directions are over
 	canceled chan struct{} // closed by the cancel of a call
 	once     sync.Once
@@ -41,9 +44,9 @@ const (
 
 func newStream(l *link, qs *quic.Stream, c Class, ours bool) *Stream {
 	r := classes[c]
-	s := &Stream{qs: qs, link: l, class: c, max: r.maxFrame, ours: ours}
+	s := &Stream{qs: qs, link: l, class: c, max: r.maxFrame, ours: ours, opened: time.Now()}
 	if r.buffer > 0 {
-		s.r = bufio.NewReaderSize(qs, r.buffer)
+		s.r = bufio.NewReaderSize(timedReader{s}, r.buffer)
 	}
 	// A heartbeat that waits behind appends costs an election. All else shares a full connection: what let
 	// others pass would wait for as long as they have something to send.
@@ -100,6 +103,21 @@ func (s *Stream) ReadFrame() (typ byte, payload []byte, err error) {
 		s.over(received)
 	}
 	return 0, nil, meaning(err)
+}
+
+// LastRead returns when ReadFrame last received bytes, even of an incomplete frame, or else when the
+// stream was opened. It tells a slow peer from a silent one, and may be called while ReadFrame runs.
+func (s *Stream) LastRead() time.Time { return s.opened.Add(time.Duration(s.lastRead.Load())) }
+
+// timedReader reads a stream's bytes, and records the time for LastRead.
+type timedReader struct{ s *Stream }
+
+func (r timedReader) Read(p []byte) (int, error) {
+	n, err := r.s.qs.Read(p)
+	if n > 0 {
+		r.s.lastRead.Store(int64(time.Since(r.s.opened)))
+	}
+	return n, err
 }
 
 // Close ends our direction: the peer reads what was written and then io.EOF. It can

@@ -43,8 +43,8 @@ type Client struct {
 	refused  wait.Signal           // the leader has not taken a call
 
 	feeds    feeds
-	watching atomic.Int64  // watches under way
-	glances  atomic.Uint32 // which voter is asked next for a state that may be old
+	watching atomic.Int64 // watches under way
+	source   source
 
 	mu     sync.Mutex // guards what follows
 	calls  map[uint64]*call

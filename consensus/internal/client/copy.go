@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
@@ -48,8 +47,8 @@ func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 	defer cancel(nil)
 	defer context.AfterFunc(c.ctx, func() { cancel(outcome.ErrClosed) })()
 	begun := false
-	for attempt := 0; ctx.Err() == nil; attempt++ {
-		err := c.copyOnce(ctx, attempt, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
+	for ctx.Err() == nil {
+		err := c.copyOnce(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
 			begun = true
 			return to(index, rev, size)
 		})
@@ -68,19 +67,22 @@ func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 	return outcome.NoQuorum(ctx, "copy the state", c.host.Why())
 }
 
-// copyOnce asks the own replica first, which costs no network, and else another voter with each
-// attempt: the one before may be the one that is cut off.
-func (c *Client) copyOnce(ctx context.Context, attempt int, to protocol.CopyTarget) error {
+// copyOnce prefers this node's replica, which costs no network. Otherwise it asks the current source.
+func (c *Client) copyOnce(ctx context.Context, to protocol.CopyTarget) error {
 	if v := c.host.Reader(); v != nil {
 		if err := v.Copy(ctx, to); !errors.Is(err, protocol.ErrStopped) {
 			return err
 		}
 	}
-	names := slices.DeleteFunc(c.host.VoterNames(), func(name string) bool { return name == c.cfg.Name })
-	if len(names) == 0 {
+	from := c.currentSource()
+	if from == "" {
 		return protocol.ErrMoved
 	}
-	return c.copyFrom(ctx, names[attempt%len(names)], false, to)
+	err := c.copyFrom(ctx, from, false, to)
+	if err != nil {
+		c.sourceFailed(from)
+	}
+	return err
 }
 
 // CopyStale copies what the named node has applied, without a quorum. It calls local if that is this node.

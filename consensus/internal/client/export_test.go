@@ -72,3 +72,4 @@ const MaxOutstanding = maxOutstanding
 func (c *Client) Compass() *protocol.LeaderHint                  { return c.compass }
 func (c *Client) Watching() *atomic.Int64                        { return &c.watching }
 func (c *Client) AskWhoLeads(ctx context.Context, except string) { c.askWhoLeads(ctx, except) }
+func (c *Client) Source() string                                 { return c.currentSource() }

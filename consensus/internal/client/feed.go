@@ -37,6 +37,8 @@ func (fs *feeds) watch(c *Client, to string, w protocol.WatchRequest) (protocol.
 		}
 	}
 	f := &feed{to: to, bell: wait.NewSignal(), watches: map[uint64]*far{}}
+	f.failed = func() { c.sourceFailed(to) }
+	f.overdue = time.Now().Add(lag.Stretch(c.cfg.Transport, c.cfg.Pace.ElectionTimeout()))
 	var ctx context.Context
 	ctx, f.cancel = context.WithCancel(c.ctx)
 	s := f.follow(w)
@@ -66,15 +68,19 @@ func (fs *feeds) forget(f *feed) {
 
 // feed is one such stream. It ends with its last watch.
 type feed struct {
-	to     string
-	cancel context.CancelFunc
-	bell   wait.Signal
+	to      string
+	cancel  context.CancelFunc
+	bell    wait.Signal
+	failed  func()    // makes new watches begin at another voter
+	overdue time.Time // when the first frame should have arrived
 
 	mu      sync.Mutex // guards what follows
 	out     []byte     // frames to be written
 	watches map[uint64]*far
 	last    uint64 // id of the newest watch
 	ended   bool
+	stream  *transport.Stream // nil until it is open
+	framed  time.Time         // when the last whole frame arrived
 }
 
 // far is a watch at another node.
@@ -120,28 +126,64 @@ func (f *feed) say(typ byte, payload []byte) {
 func (s *far) Next(ctx context.Context) ([]protocol.Update, error) {
 	late := time.NewTimer(protocol.MarkTimeout)
 	defer late.Stop()
-	select {
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-late.C:
-		return s.moved()
-	case b, ok := <-s.batches:
-		if !ok {
-			return s.moved()
+	for {
+		select {
+		case <-ctx.Done():
+			if s.feed.unanswered() { // otherwise watches with short deadlines would never leave a dead voter
+				s.feed.failed()
+			}
+			return nil, ctx.Err()
+		case <-late.C:
+			left := s.feed.busyFor()
+			if left <= 0 {
+				return s.moved()
+			}
+			late.Reset(left)
+		case b, ok := <-s.batches:
+			if !ok {
+				return s.moved()
+			}
+			if n := len(b.updates); n > 0 {
+				s.seen = b.updates[n-1].Rev
+			}
+			s.feed.mu.Lock()
+			s.feed.say(protocol.FrameMore, binary.AppendUvarint(nil, s.id))
+			s.feed.mu.Unlock()
+			return b.updates, b.err
 		}
-		if n := len(b.updates); n > 0 {
-			s.seen = b.updates[n-1].Rev
-		}
-		s.feed.mu.Lock()
-		defer s.feed.mu.Unlock()
-		s.feed.say(protocol.FrameMore, binary.AppendUvarint(nil, s.id))
-		return b.updates, b.err
 	}
+}
+
+// frameGap is the longest pause between two frames of a stream that counts as busy. It is short, because
+// a voter that is cut off from the leader still sends old batches whenever a slow watcher takes one.
+const frameGap = time.Second
+
+// busyFor returns how much longer an overdue watch should wait. While bytes arrive, its batch or mark
+// may be among or behind them, and another voter would have to send everything again.
+func (f *feed) busyFor() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.stream == nil {
+		return 0
+	}
+	last := f.stream.LastRead()
+	if last.After(f.framed) { // inside a frame
+		return protocol.MarkTimeout - time.Since(last)
+	}
+	return frameGap - time.Since(last)
+}
+
+// unanswered reports whether the voter's first frame is overdue.
+func (f *feed) unanswered() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.framed.IsZero() && time.Now().After(f.overdue)
 }
 
 // moved ends a watch whose voter is gone or silent. If the watch got further than its watcher knows,
 // it also returns a mark, from which the next voter continues.
 func (s *far) moved() ([]protocol.Update, error) {
+	s.feed.failed()
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()
 	if s.reached <= s.seen || len(s.batches) > 0 {
@@ -187,6 +229,9 @@ func (f *feed) run(ctx context.Context, c *Client) {
 		defer st.Cancel() // ends read
 		f.write(ctx, st)
 	})
+	f.mu.Lock()
+	f.stream = st
+	f.mu.Unlock()
 	f.read(st)
 }
 
@@ -268,6 +313,7 @@ func (f *feed) advance(p *protocol.Parser) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.framed = time.Now()
 	for id, s := range f.watches {
 		if id <= newest && !except[id] {
 			s.reached = rev
@@ -280,6 +326,7 @@ func (f *feed) advance(p *protocol.Parser) bool {
 func (f *feed) deliver(id uint64, b batch) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.framed = time.Now()
 	s := f.watches[id]
 	if s == nil { // dropped meanwhile
 		return true

@@ -104,23 +104,14 @@ func (c *Client) watchOnce(ctx context.Context, w *protocol.WatchRequest, attemp
 	}
 }
 
-// subscribe opens a watch at one voter, and at another with the next attempt: the one before may be
-// cut off from the leader and not know it yet.
+// subscribe opens a watch at this node's replica or at the current source. Attempts alternate between
+// them, because the replica may be cut off from the leader and not know it yet.
 func (c *Client) subscribe(ctx context.Context, w protocol.WatchRequest, attempt int) (protocol.Subscription, error) {
-	names := c.host.VoterNames()
-	if v := c.host.Reader(); v != nil {
-		// The own replica every other time only: if that is cut off, somebody else is asked next.
-		if attempt%2 == 0 {
-			return v.Watch(ctx, w)
-		}
-		attempt /= 2
+	if v := c.host.Reader(); v != nil && attempt%2 == 0 && (attempt > 0 || !c.relayed()) {
+		return v.Watch(ctx, w)
 	}
-	if len(names) == 0 {
-		return nil, protocol.ErrMoved
-	}
-	// Nodes begin at different voters, so that watchers spread over them.
-	to := names[(c.cfg.Boot+uint64(len(c.cfg.Name)+attempt))%uint64(len(names))]
-	if to == c.cfg.Name {
+	to := c.currentSource()
+	if to == "" {
 		return nil, protocol.ErrMoved
 	}
 	return c.feeds.watch(c, to, w)

@@ -25,7 +25,8 @@ type Update struct {
 // Subscription is a watch as its watcher sees it, at the local replica or at another node.
 type Subscription interface {
 	// Next waits for the next updates. After MarkTimeout without any it fails, because silence must
-	// never be taken to mean that nothing has changed. A last mark may come together with the error.
+	// never be taken to mean that nothing has changed. It waits longer only while its stream is busy.
+	// A last mark may come together with the error.
 	Next(ctx context.Context) ([]Update, error)
 	Close()
 }
