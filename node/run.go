@@ -45,6 +45,9 @@ func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout /
 // Run returns nil after an orderly stop; errors that only report the stop, such as context.Canceled,
 // are dropped. Otherwise it returns the errors of [Start], the functions and Leave, and names each
 // function that is still running.
+//
+// If the deadline of ctx has passed, a call that timed out is a failure. Run then drops the context's
+// error or cause only if a function returns it unwrapped.
 func Run(ctx context.Context, cfg Config, fns ...func(context.Context, *Node) error) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -80,6 +83,9 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 
 	n, err := Start(ctx, cfg)
 	if err != nil {
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // no function has run
+			return err
+		}
 		return unlessStopped(ctx, err)
 	}
 	g := startFunctions(ctx, stop, n, fns)
@@ -116,10 +122,24 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 	return errors.Join(g.err(), err)
 }
 
-// unlessStopped drops an error that only reports the end of ctx, or what follows from it.
+// unlessStopped drops an error that only reports the end of ctx, or what follows from it. A cancellation
+// asks for work to be abandoned. A deadline does not, so an error that wraps it reports unfinished work.
 func unlessStopped(ctx context.Context, err error) error {
-	stops := []error{ctx.Err(), context.Cause(ctx), consensus.ErrClosed, http.ErrServerClosed}
-	if ctx.Err() != nil && isOnly(err, stops) {
+	end := ctx.Err()
+	if end == nil {
+		return err
+	}
+	cause, timedOut := context.Cause(ctx), errors.Is(end, context.DeadlineExceeded)
+	reportsStop := func(err error) bool {
+		if errors.Is(err, end) || errors.Is(err, cause) {
+			return !timedOut || isExactly(err, end) || isExactly(err, cause)
+		}
+		if timedOut && (errors.Is(err, consensus.ErrUnknown) || errors.Is(err, consensus.ErrNoQuorum)) {
+			return false
+		}
+		return errors.Is(err, consensus.ErrClosed) || errors.Is(err, http.ErrServerClosed)
+	}
+	if isOnly(err, cause, reportsStop) {
 		return nil
 	}
 	return err
@@ -128,15 +148,18 @@ func unlessStopped(ctx context.Context, err error) error {
 // joinType is that of errors.Join, which lists separate failures. Several %w describe a single one.
 var joinType = reflect.TypeOf(errors.Join(context.Canceled))
 
-// isOnly reports whether every failure in err matches one of the targets.
-func isOnly(err error, targets []error) bool {
+// isOnly reports whether every failure in err satisfies matches. A joined cause counts as one failure.
+func isOnly(err, cause error, matches func(error) bool) bool {
 	for e := err; e != nil; e = errors.Unwrap(e) {
-		if joined, ok := e.(interface{ Unwrap() []error }); ok && reflect.TypeOf(e) == joinType && !slices.Contains(targets, e) {
-			return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isOnly(part, targets) })
+		if joined, ok := e.(interface{ Unwrap() []error }); ok && reflect.TypeOf(e) == joinType && !isExactly(e, cause) {
+			return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isOnly(part, cause, matches) })
 		}
 	}
-	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+	return matches(err)
 }
+
+// isExactly reports whether err is target, and does not merely wrap it.
+func isExactly(err, target error) bool { return errors.Is(err, target) && errors.Is(target, err) }
 
 // functions collects the results of the functions of Run.
 type functions struct {

@@ -117,6 +117,53 @@ func TestRunKeepsAFailureThatIsJoinedToTheStop(t *testing.T) {
 	}
 }
 
+func TestRunReportsWorkThatMissedItsDeadline(t *testing.T) {
+	t.Parallel()
+	awaitTask := func(cfg workqueue.Config) runFunc {
+		return func(ctx context.Context, n *node.Node) error {
+			q, err := workqueue.Open[int](n, "q", cfg)
+			if err != nil {
+				return err
+			}
+			id, err := q.Submit(ctx, 1)
+			if err == nil {
+				_, err = q.Wait(ctx, id)
+			}
+			return err
+		}
+	}
+	lockTwice := func(ctx context.Context, n *node.Node) (err error) {
+		for range 2 {
+			_, err = n.Mutex("m").Lock(ctx)
+		}
+		return err
+	}
+	bare := func(ctx context.Context, _ *node.Node) error { <-ctx.Done(); return ctx.Err() }
+	closed := func(ctx context.Context, n *node.Node) error { return errors.Join(bare(ctx, n), http.ErrServerClosed) }
+	for name, c := range map[string]struct {
+		fn          runFunc
+		down, fails bool
+	}{
+		"no quorum":           {fn: awaitTask(workqueue.Config{}), down: true, fails: true},
+		"no worker":           {fn: awaitTask(workqueue.Config{}), fails: true},
+		"a taken lock":        {fn: lockTwice, fails: true},
+		"the context's error": {fn: bare},
+		"the context's cause": {fn: untilStopped},
+		"a closed server":     {fn: closed},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cfg := onMemnet(t)
+			if c.down {
+				cfg.NonVoter, cfg.Join = true, []string{"127.0.0.1:7002"}
+			}
+			ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Second, errors.New("time is up"))
+			defer cancel()
+			err := node.RunUntil(ctx, nil, cfg, []runFunc{c.fn})
+			require.Equal(t, c.fails, err != nil, "%s: %v", name, err)
+		})
+	}
+}
+
 func TestRunEndsWhenTheProgramIsDone(t *testing.T) {
 	t.Parallel()
 	var last *node.Node
