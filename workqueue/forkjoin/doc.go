@@ -24,6 +24,9 @@
 // functions that that one calls. Any number of goroutines may call [Pool.Run]. Functions
 // that wait for something else than a [Future] hold up a worker: use goroutines for those.
 //
+// A run begins when a worker is free. From then on it never waits for another run, because a
+// worker that waits in [Future.Join] helps only its own.
+//
 // # Failure
 //
 // A panic, or runtime.Goexit, ends its whole run: [Pool.Run] returns it as a [*PanicError]

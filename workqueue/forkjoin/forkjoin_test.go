@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -211,28 +212,28 @@ func TestManyPanicsOfOneRunEndItOnly(t *testing.T) {
 	}
 }
 
-// A worker that waits in one run helps another, whose function ends its goroutine.
-func TestARunThatIsCutOffByAnotherSaysSo(t *testing.T) {
-	p := pool(t, 3)
-	stolen, release, cut := make(chan bool), make(chan bool), make(chan error)
-	go func() {
-		cut <- p.Run(context.Background(), func(w *forkjoin.Worker) {
-			x := forkjoin.Fork(w, func(*forkjoin.Worker, int) int { close(stolen); <-release; return 0 }, 0)
-			<-stolen
-			x.Join(w)
+// Sleeping stands for computing. The short run's first worker waits in Join while both runs have work.
+func TestAJoiningWorkerHelpsOnlyItsOwnRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, long, began := pool(t, 3), make(chan error, 1), time.Now()
+		time.AfterFunc(2*time.Second, func() {
+			long <- p.Run(t.Context(), func(w *forkjoin.Worker) {
+				forkjoin.For(w, 8, 1, func(*forkjoin.Worker, int, int) { time.Sleep(time.Hour) })
+			})
 		})
-	}()
-	<-stolen
-	err := p.Run(t.Context(), func(w *forkjoin.Worker) {
-		begun := make(chan bool)
-		w.Spawn(func(*forkjoin.Worker) { close(begun); runtime.Goexit() })
-		<-begun
+		require.NoError(t, p.Run(t.Context(), func(w *forkjoin.Worker) {
+			stolen := forkjoin.Fork(w, func(w *forkjoin.Worker, _ int) int {
+				time.Sleep(3 * time.Second)
+				forkjoin.For(w, 2, 1, func(*forkjoin.Worker, int, int) { time.Sleep(time.Second) })
+				return 0
+			}, 0)
+			time.Sleep(time.Second)
+			stolen.Join(w)
+		}))
+		took := time.Since(began)
+		require.NoError(t, <-long)
+		require.Equal(t, 4*time.Second, took)
 	})
-	close(release)
-	for _, err := range []error{err, <-cut} {
-		_, ok := errors.AsType[*forkjoin.PanicError](err)
-		require.True(t, ok, "%v", err)
-	}
 }
 
 func TestWhatWaitsIsNotStartedAfterTheEndOfTheContext(t *testing.T) {

@@ -66,7 +66,7 @@ func Fork[A, R any](w *Worker, f func(*Worker, A) R, arg A) Future[A, R] {
 }
 
 // Join returns what the forked function returns. If nobody has begun with it, it is run now;
-// if somebody has, the worker does something else until that has returned. A second Join of
+// if somebody has, the worker helps with the same run until that has returned. A second Join of
 // one Future, and one of a Future that no Fork returned, panic.
 func (f Future[A, R]) Join(w *Worker) R {
 	x := f.frame
@@ -142,7 +142,7 @@ type joined interface {
 	announce(*Worker) bool
 }
 
-// await does something else until x has ended. The ring is empty: what x left there was
+// await runs other functions of the same run until x has ended. The ring is empty: what x left there was
 // stolen with it or run.
 func (w *Worker) await(x joined) {
 	for idle := 0; !x.over(); {

@@ -43,11 +43,12 @@ type Pool struct {
 
 	searching deque.Searchers
 	parked    atomic.Int32 // workers on the two lists
+	idlers    atomic.Int32 // workers on the idle list
 
 	mu      sync.Mutex // guards what follows
 	inbox   []task     // the beginnings of runs
 	idle    []*Worker  // that have nothing to do
-	resting []*Worker  // that wait for a function somebody has stolen: they may steal, but begin no run
+	resting []*Worker  // that wait for a function somebody has stolen: they steal only within their run
 	closed  bool
 }
 
@@ -74,6 +75,7 @@ func (p *Pool) Close() {
 	p.closed = true
 	idle := p.idle
 	p.idle = nil
+	p.idlers.Store(0)
 	p.parked.Add(-int32(len(idle)))
 	p.mu.Unlock()
 	// Not those who rest: they wait for a function of a run that goes on, and are needed for it.
@@ -88,6 +90,7 @@ type run struct {
 	ctx     context.Context
 	pending atomic.Int64 // its beginning, and functions that were stolen and have not returned
 	stopped atomic.Bool  // nothing more is started
+	resting atomic.Int32 // its workers on the resting list
 	over    chan struct{}
 
 	mu  sync.Mutex // guards err
@@ -189,28 +192,46 @@ func (p *Pool) first() (t task, over bool) {
 	return t, false
 }
 
-// wake wakes a parked worker if nobody is looking for work: who finds some wakes the next.
+// wake wakes a parked worker if none is looking for work. One that finds work wakes the next.
 func (p *Pool) wake() {
-	if p.parked.Load() == 0 || !p.searching.First() {
-		return
-	}
-	p.mu.Lock()
-	from := &p.idle
-	if len(*from) == 0 {
-		from = &p.resting
-	}
-	n := len(*from)
-	if n == 0 {
-		// Under the lock: who parks next must not find a searcher that does not search.
+	for again := true; again && p.parked.Load() != 0 && p.searching.First(); {
+		p.mu.Lock()
+		if w := p.unpark(); w != nil {
+			p.mu.Unlock()
+			w.wakeup <- true
+			return
+		}
+		// Under the lock: the next worker to park must not find a searcher that does not search.
 		p.searching.Leave()
+		again = slices.ContainsFunc(p.resting, (*Worker).canHelp) // a fork since unpark has woken nobody
 		p.mu.Unlock()
-		return
 	}
-	w := (*from)[n-1]
-	*from = (*from)[:n-1]
+}
+
+// unpark takes an idle worker off its list, or else a resting one whose run has work. It returns nil
+// if there is neither. p.mu is held.
+func (p *Pool) unpark() *Worker {
+	if n := len(p.idle); n > 0 {
+		w := p.idle[n-1]
+		p.idle = p.idle[:n-1]
+		p.idlers.Add(-1)
+		p.parked.Add(-1)
+		return w
+	}
+	for i, w := range slices.Backward(p.resting) {
+		if w.canHelp() {
+			p.removeResting(i)
+			return w
+		}
+	}
+	return nil
+}
+
+// removeResting takes a worker off the resting list. p.mu is held.
+func (p *Pool) removeResting(i int) {
+	p.resting[i].run.resting.Add(-1)
+	p.resting = slices.Delete(p.resting, i, i+1)
 	p.parked.Add(-1)
-	p.mu.Unlock()
-	w.wakeup <- true
 }
 
 // caught turns the end of a function that did not return into an error; nil for one that

@@ -26,6 +26,7 @@ func TestABeginningWakesWhoIsIdleAlsoWhileSomebodySteals(t *testing.T) {
 	p := &Pool{}
 	waits, idle := newWorker(p, 0), newWorker(p, 1)
 	p.workers = []*Worker{waits, idle}
+	waits.run = &run{}
 	go waits.rest(endless{})
 	parked := func(n int32) {
 		require.Eventually(t, func() bool { return p.parked.Load() == n }, time.Minute, time.Millisecond)

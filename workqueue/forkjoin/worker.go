@@ -46,7 +46,8 @@ type Worker struct {
 	lists  []any     // all of them
 	dice   uint32
 
-	raids atomic.Int32 // thieves that may have taken something and not counted it yet
+	raids  atomic.Int32        // thieves that may have taken something and not counted it yet
+	serves atomic.Pointer[run] // the run of everything in the ring, for thieves; see enter
 }
 
 func newWorker(p *Pool, place uint32) *Worker {
@@ -66,8 +67,8 @@ func (w *Worker) push(f function) {
 		w.start(f)
 		return
 	}
-	if w.pool.parked.Load() != 0 {
-		w.pool.wake()
+	if p := w.pool; p.parked.Load() != 0 && (p.idlers.Load() != 0 || w.run.resting.Load() != 0) {
+		p.wake()
 	}
 }
 
@@ -93,7 +94,20 @@ func (w *Worker) loop() {
 		if t.run == nil {
 			return
 		}
+		w.enter(t.run)
 		w.do(t)
+		w.serves.Store(nil) // or the run's context would stay alive
+	}
+}
+
+// enter dedicates the empty ring to r. It waits for thieves that may still expect the previous run there.
+func (w *Worker) enter(r *run) {
+	if w.serves.Load() == r {
+		return
+	}
+	w.serves.Store(r)
+	for w.raids.Load() != 0 {
+		runtime.Gosched()
 	}
 }
 
@@ -125,6 +139,7 @@ func (w *Worker) park(looking bool) bool {
 		return looking
 	}
 	p.idle = append(p.idle, w)
+	p.idlers.Add(1)
 	p.parked.Add(1)
 	p.mu.Unlock()
 	// Announced before it looks once more: whoever adds work looks for the parked after that.
@@ -137,16 +152,17 @@ func (w *Worker) park(looking bool) bool {
 	return <-w.wakeup || p.searching.Enter()
 }
 
-// rest sleeps until x has ended or there is something to steal, which it returns.
+// rest sleeps until x has ended or its run has something to steal, which it returns.
 func (w *Worker) rest(x joined) (t task) {
 	p := w.pool
 	p.mu.Lock()
 	p.resting = append(p.resting, w)
+	w.run.resting.Add(1)
 	p.parked.Add(1)
 	p.mu.Unlock()
 	// Looked at once more, now that others can see it here. If it cannot be lifted somebody else has
 	// done so, and the token that is on its way must be taken.
-	if (x.over() || p.stealable()) && p.lift(w) {
+	if (x.over() || w.canHelp()) && p.lift(w) {
 		return task{}
 	}
 	if <-w.wakeup {
@@ -174,14 +190,22 @@ func (p *Pool) lift(w *Worker) bool {
 	if i < 0 {
 		return false
 	}
-	p.resting = slices.Delete(p.resting, i, i+1)
-	p.parked.Add(-1)
+	p.removeResting(i)
 	return true
 }
 
 // stealable reports whether a ring has something.
 func (p *Pool) stealable() bool {
 	return slices.ContainsFunc(p.workers, func(w *Worker) bool { return w.ring.Len() > 0 })
+}
+
+// canHelp reports whether a ring has something that w may steal.
+func (w *Worker) canHelp() bool { return slices.ContainsFunc(w.pool.workers, w.canRob) }
+
+// canRob reports whether the victim has something for w. A worker inside a Join keeps to its run, which
+// would otherwise have to wait until the stolen work of another run is finished.
+func (w *Worker) canRob(victim *Worker) bool {
+	return victim.ring.Len() > 0 && (w.run == nil || victim.serves.Load() == w.run)
 }
 
 // begun reports whether a run waits for its first worker, and one is idle.
@@ -198,7 +222,7 @@ func (w *Worker) steal() task {
 	all := w.pool.workers
 	from := int(w.dice>>8) % len(all)
 	for i := range all {
-		if victim := all[(from+i)%len(all)]; victim != w && victim.ring.Len() > 0 {
+		if victim := all[(from+i)%len(all)]; victim != w && w.canRob(victim) {
 			if t := w.rob(victim); t.run != nil {
 				return t
 			}
@@ -207,20 +231,28 @@ func (w *Worker) steal() task {
 	return task{}
 }
 
-// rob takes what belongs to one function of the victim's: all of it is of one run. It is
-// counted there before the victim can find its ring empty and its run over.
-func (w *Worker) rob(victim *Worker) task {
+// raid moves half of the victim's ring to w.loot, and returns how many tasks that is. They belong to one
+// run, and are counted there before the victim can find its ring empty and its run over.
+func (w *Worker) raid(victim *Worker) (n int) {
 	victim.raids.Add(1)
 	defer victim.raids.Add(-1)
-	n, again := victim.ring.Steal(w.loot[:])
-	for again {
+	for again := w.canRob(victim); again; { // from here on the victim cannot enter another run
 		n, again = victim.ring.Steal(w.loot[:])
 	}
+	if n > 0 {
+		w.loot[0].run.pending.Add(1)
+	}
+	return n
+}
+
+// rob returns the oldest task of a raid, and puts the others into w's ring.
+func (w *Worker) rob(victim *Worker) task {
+	n := w.raid(victim)
 	if n == 0 {
 		return task{}
 	}
 	t := w.loot[0]
-	t.run.pending.Add(1)
+	w.enter(t.run)
 	for _, more := range w.loot[1:n] { // they are over with the first, as if that had forked them
 		// Our ring is empty and twice as large, so that only thieves who are still copying out of it
 		// can be in the way; they wait for nobody.
@@ -245,7 +277,6 @@ func (w *Worker) do(t task) {
 		}
 		// A panic, or the end of the goroutine: recover tells them apart.
 		value := recover()
-		w.run = r // the end of the goroutine may have begun in a function of another run
 		if err := caught(value); err != nil {
 			r.fail(err)
 		}
