@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 )
@@ -15,8 +16,12 @@ import (
 type observed struct {
 	*consensus.Client
 	lag.Delays
-	hooks *hooks.Set
+	hooks    *hooks.Set
+	forwards *forwarded.Table
 }
+
+// Forwarded serves [forwarded.TableOf].
+func (o *observed) Forwarded() *forwarded.Table { return o.forwards }
 
 // Hooks makes observed a [hooks.Source].
 func (o *observed) Hooks() *hooks.Set { return o.hooks }

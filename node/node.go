@@ -24,6 +24,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
@@ -193,12 +194,14 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	n.startBackups(&cfg, backupKeys)
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
-	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
+	others := peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}
+	n.host.Forwarded = forwarded.NewTable(others)
+	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks, n.host.Forwarded}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.Again {
 		n.succeed(cfg.Logger)
 	}
 	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
-		Ledger: ledger.Ledger{Keeper: n.sessions}, Peers: peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
+		Ledger: ledger.Ledger{Keeper: n.sessions}, Peers: others, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	n.offer(cfg, env)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 )
 
 // patience is how long a request waits for a cluster without a quorum.
@@ -22,11 +23,18 @@ const patience = 5 * time.Second
 //   - 400 if the key cannot be one,
 //   - 500 if the limiter is invalid, or has the policy [Refuse] and another limit than the cluster keeps,
 //   - 503 if it could not be decided, for want of a quorum for 5 s, say.
+//
+// A request that a shard group forwards takes one token, on the node that it enters.
 func Handler(l *Limiter, key func(*http.Request) string, next http.Handler) http.Handler {
 	l = l.serving()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l == nil || l.check() != nil || key == nil || next == nil {
 			http.Error(w, "limit.Handler was made without a limiter that can be, a function for keys or a handler", http.StatusInternalServerError)
+			return
+		}
+		forwards := forwarded.TableOf(l.keeper.Cluster)
+		if forwards.Claim(r, forwarded.Limit, l.name) {
+			next.ServeHTTP(w, r)
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
@@ -42,8 +50,25 @@ func Handler(l *Limiter, key func(*http.Request) string, next http.Handler) http
 		case !res.OK:
 			w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(res.RetryAfter.Seconds()))))
 			http.Error(w, "too many requests: "+ErrLimited.Error(), http.StatusTooManyRequests)
-		default:
+		case forwards == nil:
 			next.ServeHTTP(w, r)
+		default:
+			serveCharged(w, r, l.name, next)
 		}
 	})
+}
+
+// serveCharged calls next with a copy of r that records the token. It passes back what next has set in the
+// copy, because outer middleware reads the route's pattern, and the server removes the files of a form.
+func serveCharged(w http.ResponseWriter, r *http.Request, limiter string, next http.Handler) {
+	charged := r.WithContext(forwarded.WithStep(r.Context(), forwarded.Step{Kind: forwarded.Limit, Name: limiter}))
+	defer func() {
+		if charged.Pattern != r.Pattern {
+			r.Pattern = charged.Pattern
+		}
+		if charged.MultipartForm != r.MultipartForm {
+			r.MultipartForm = charged.MultipartForm
+		}
+	}()
+	next.ServeHTTP(w, charged)
 }

@@ -53,6 +53,9 @@ func passes(status int) bool {
 // Where the server has no ReadTimeout or WriteTimeout, a client has 30 s for each 32 KiB of the body
 // and of the response, so that one which has stalled frees its memory.
 //
+// If a shard group forwards the request to a node that has this Handler too, that node takes over the
+// key and stores the response.
+//
 // # Interrupted requests
 //
 // The context that next sees ends with the request's, and also when the lock of the key is lost
@@ -96,10 +99,18 @@ func Handler(c Client, caller func(*http.Request) string, next http.Handler, opt
 			who = caller(r)
 		}
 		all := append([]Option{NoWait(), Input(fmt.Appendf(nil, "%s %q %s", r.Method, r.URL, body))}, opts...)
+		key := requestKey(who, name)
+		transfer := newTransfer(c, r, key, opts)
+		transfer.claim()
+		all = append(all, func(o *options) { o.onHold = func(h *lock.Hold) { transfer.hold = h } })
 		late := false // the context ended before next returned
-		a, _, err := Do(r.Context(), c, requestKey(who, name), func(ctx context.Context, _ lock.Token) (answer, error) {
+		a, _, err := Do(r.Context(), c, key, func(ctx context.Context, _ lock.Token) (answer, error) {
+			ctx, stop := transfer.offer(ctx)
+			defer stop()
 			a, err := serve(ctx, next, r, body)
-			late = ended(ctx)
+			if late = ended(ctx); transfer.done.Load() {
+				return a, errTransferred
+			}
 			return a, err
 		}, all...)
 		if a.Status == 0 {

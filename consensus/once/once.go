@@ -71,6 +71,7 @@ type options struct {
 	input  []byte // SHA-256 of it, nil if none was given
 	noWait bool
 	final  func(error) bool
+	onHold func(*lock.Hold) // called before the function; may be nil
 }
 
 // Retain keeps the result for d of real time, which includes outages (see [kv.Retain]); a later call
@@ -216,6 +217,9 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 	k.granted = true
 	if err = k.reserve(ctx, h); k.replayed || err != nil {
 		return err
+	}
+	if k.onHold != nil {
+		k.onHold(h)
 	}
 	k.v, err = k.fn(ctx, h.Token())
 	k.failed = err

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/flow"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
@@ -85,6 +86,9 @@ func (c *client) Hooks() *hooks.Set { return c.hooks }
 
 // DurationWarner makes client a [duration.WarnerSource].
 func (c *client) DurationWarner() *duration.Warner { return &c.hooks.Warner }
+
+// Forwarded serves [forwarded.TableOf].
+func (c *client) Forwarded() *forwarded.Table { return c.dir.host.Forwarded }
 
 func (c *client) Genesis() uint64 { return c.genesis.Load() }
 

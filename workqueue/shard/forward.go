@@ -10,10 +10,13 @@ import (
 	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -43,6 +46,8 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			}
 		}
 	})
+	ticket, withdraw := forwarded.TableOf(h.group.keeper.Cluster).Offer(ctx, to.node)
+	defer withdraw()
 	var attempts atomic.Int32 // a transport may connect again after it has sent the request
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { attempts.Add(1) }}
 	proxy := httputil.ReverseProxy{
@@ -51,6 +56,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			if res.StatusCode == http.StatusServiceUnavailable && attempts.Load() > 1 {
 				return errRepeated
 			}
+			dropRepeated(w.Header(), res.Header)
 			if res.StatusCode != http.StatusSwitchingProtocols {
 				keepBody(res.Header)
 				res.Body = &flushingBody{ReadCloser: res.Body, client: control, due: res.ContentLength < 0}
@@ -76,6 +82,12 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 				}
 			}
 			p.Out.Header.Set(forwardedHeader, strconv.FormatUint(uint64(to.rev), 10))
+			if p.Out.Header.Del(forwarded.Header); ticket != "" {
+				p.Out.Header.Set(forwarded.Header, ticket)
+			}
+			if w.Header().Get("Content-Encoding") != "" { // a middleware on this node compresses the response
+				p.Out.Header.Set("Accept-Encoding", "identity")
+			}
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			h.group.warn("cannot forward a request to the owner of its shard", err)
@@ -100,6 +112,28 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 	}()
 	proxy.ServeHTTP(unflushed{w}, out)
 	aborted = false
+}
+
+// dropRepeated removes the headers of this node's middleware that the owner's response replaces. Lists
+// keep the entries that only this node has set, because the owner may run other middleware.
+func dropRepeated(own, owners http.Header) {
+	for name, values := range owners {
+		replaced := func(string) bool { return true }
+		switch name {
+		case "Content-Encoding": // each entry describes a transformation that has happened
+			continue
+		case "Vary", "Link", "Via", "Server-Timing":
+			replaced = func(v string) bool { return slices.Contains(values, v) }
+		case "Set-Cookie":
+			replaced = func(v string) bool {
+				cookie, _, _ := strings.Cut(v, "=")
+				return slices.ContainsFunc(values, func(other string) bool { return strings.HasPrefix(other, cookie+"=") })
+			}
+		}
+		if len(own[name]) > 0 {
+			own[name] = slices.DeleteFunc(slices.Clone(own[name]), replaced) // a middleware may share its slice
+		}
+	}
 }
 
 // awaitDeparture returns when the node is no longer a member, or ctx ends. A frozen process keeps its

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 )
 
 // forwardedHeader marks a forwarded request. Its value is the revision of the plan that routed it.
@@ -22,6 +23,9 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 // function is running: [FromContext] gives the shard, the request's context ends with the function's,
 // and the next owner waits for the request. Use the Group on which Run is called. Other nodes forward
 // the request to the owner's Config.Addr, where the same route must be served. key must not consume the body.
+//
+// Middleware around the Handler runs on both nodes, and the owner's response headers replace those of the
+// first node. limit.Handler and once.Handler act once. Put other middleware that must act once around next.
 //
 // A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner,
 // or up to 35 s while earlier requests are finishing.
@@ -72,6 +76,11 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.group.warn("cannot route a request to the owner of its shard", err)
 		unavailable(w)
 	case to.local != nil:
+		if r.Header.Get(forwarded.Header) != "" { // the first node has not run the middleware inside next
+			r = r.WithContext(r.Context())
+			r.Header = r.Header.Clone()
+			r.Header.Del(forwarded.Header)
+		}
 		to.local.serve(w, r, h.next)
 	default:
 		h.forward(w, r, to)

@@ -30,7 +30,7 @@ const (
 // peers lists every method and stream class of the transport.
 var peers = [...]struct {
 	name           string
-	kind           Kind // Queue: the request begins with the queue's name
+	kind           Kind // unless it is Cluster, the request begins with the object's name
 	caller, callee Action
 	exposes        Exposure
 }{
@@ -85,6 +85,10 @@ var peers = [...]struct {
 	{"version/finalize", Cluster, Admin, Vote, Nothing},
 	{"node/status", Cluster, Monitor, "", Nothing},
 
+	// The owner of a shard asks the node that has forwarded an HTTP request, which checks the caller's ticket.
+	{"forwarded/limit", Limiter, "", Write, Nothing},
+	{"forwarded/once", Cluster, "", "", Nothing}, // the caller still has to lock the key
+
 	// The origin of a volatile task has submitted it, and a lender has claimed it.
 	{"workqueue/steal", Queue, Work, Write, Tasks},
 	{"workqueue/done", Queue, Work, Write, Nothing},
@@ -106,15 +110,15 @@ func Call(name string, req []byte) (Peer, error) {
 		if row.name != name {
 			continue
 		}
-		var queue string
-		if row.kind == Queue {
+		var object string
+		if row.kind != Cluster {
 			size, n := binary.Uvarint(req)
 			if n <= 0 || size > uint64(len(req)-n) {
 				break
 			}
-			queue = string(req[n : n+int(size)])
+			object = string(req[n : n+int(size)])
 		}
-		return Peer{Access{row.caller, row.kind, queue, false}, Access{row.callee, row.kind, queue, false}, row.exposes}, nil
+		return Peer{Access{row.caller, row.kind, object, false}, Access{row.callee, row.kind, object, false}, row.exposes}, nil
 	}
 	return Peer{}, ErrUnknown
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
@@ -37,6 +38,7 @@ type Host struct {
 	Members   *membership.List
 	Observer  bool // the node is no member; see operator.WithObserver
 	Hooks     *hooks.Set
+	Forwarded *forwarded.Table
 	Delays    lag.Delays
 	Logger    *slog.Logger
 	Access    access.Checker    // nil without Config.Authorize
