@@ -49,7 +49,7 @@ func (m *Machine) peaks() peaks {
 	}
 	for i := range m.locks.names {
 		n := &m.locks.names[i]
-		if p.idle = max(p.idle, n.idle.n); len(n.ranked) > 0 {
+		if p.idle = max(p.idle, m.locks.evictable(n)); len(n.ranked) > 0 {
 			p.waiters = max(p.waiters, uint64(n.ranked[0].waiting))
 		}
 	}

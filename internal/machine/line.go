@@ -304,20 +304,25 @@ func (l *locks) resize(a *apply, c *command.Resize) command.Result {
 			k.use.remember(uint16(c.First))
 		}
 	}
-	k.permits = uint16(c.Permits)
+	l.setPermits(a, k, c.Permits)
+	return command.Result{N: c.Permits}
+}
+
+// setPermits sets the size of a semaphore that inUse has returned, and rests it.
+func (l *locks) setPermits(a *apply, k *lock, permits uint64) {
+	k.permits = uint16(permits)
 	for r := k.first; r != nil; {
 		// Read first, because withdraw cuts it.
 		next := r.next
-		if tooMany := uint64(len(r.more.slots)) > c.Permits; tooMany && r.void() {
+		if tooMany := uint64(len(r.more.slots)) > permits; tooMany && r.void() {
 			l.withdraw(r)
 		} else if tooMany {
 			l.withdraw(r)
-			r.session.note(r.seq, command.Note{What: command.NoteTooMany, N: c.Permits})
-			a.Emit(command.Event{Kind: command.EventTurnedAway, Session: r.session.ID, Seq: r.seq, N: c.Permits})
+			r.session.note(r.seq, command.Note{What: command.NoteTooMany, N: permits})
+			a.Emit(command.Event{Kind: command.EventTurnedAway, Session: r.session.ID, Seq: r.seq, N: permits})
 		}
 		r = next
 	}
 	k.grant(a, nil)
 	l.rest(k)
-	return command.Result{N: c.Permits}
 }

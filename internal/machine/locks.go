@@ -29,6 +29,7 @@ type locks struct {
 	timers   table.Heap[*timer] // what time does to locks and holds
 	sessions *sessions
 	limit    *command.Bounds
+	version  *uint8       // of the cluster
 	reserved reservations // capacity of the key store that holds have set aside
 
 	// Sums, so that nothing has to be counted for a command.

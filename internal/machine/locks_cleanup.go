@@ -78,15 +78,15 @@ func (l *locks) purgeContended(a *apply) {
 	}
 }
 
-// trimIdle forgets idle names beyond a limit that was lowered.
+// trimIdle forgets idle names beyond the limit: after it was lowered, or behind resized semaphores.
 func (l *locks) trimIdle(a *apply) {
 	for i := range l.names {
-		for n := &l.names[i]; n.idle.n > l.limit.Idle && a.Spend(table.WorkEvict); {
-			n.trim(n.idle.n - 1)
+		for n := &l.names[i]; l.evictable(n) > l.limit.Idle && a.Spend(table.WorkEvict); {
+			l.evictOldest(n)
 		}
 	}
 }
 
 func (l *locks) tooManyIdle() bool {
-	return max(l.names[0].idle.n, l.names[1].idle.n, l.names[2].idle.n) > l.limit.Idle
+	return max(l.names[0].idle.n, l.names[1].idle.n, l.evictable(&l.names[2])) > l.limit.Idle
 }

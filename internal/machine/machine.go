@@ -78,7 +78,7 @@ func (m *Machine) wire() {
 	m.history.limit, m.sessions.limit, m.locks.limit, m.keys.limit = l, l, l, l
 	m.counters.limit, m.onceKeys.limit, m.fences.limit, m.arrival.limit = l, l, l, l
 	m.limits.Attach(l)
-	m.locks.sessions = &m.sessions
+	m.locks.sessions, m.locks.version = &m.sessions, &m.ClusterVersion
 	m.fences.locks = &m.locks
 	m.tasks.Attach(m.taskEnv())
 	m.keys.real = &m.Real

@@ -64,15 +64,18 @@ func (m *Machine) amongFirstHolds(c *command.Cmd, more uint64) bool {
 }
 
 // evictIdleNames forgets idle names until more bytes fit below most. Its work is bounded by more and by
-// the default limit on idle names. It stops at a resized semaphore, whose record is the only copy of its size.
+// the default limit on idle names. It skips resized semaphores, and below version 5 stops at the first one.
 func (m *Machine) evictIdleNames(more, most uint64) {
 	if m.ClusterVersion < version.Third {
 		return
 	}
 	left := more/nameMemory + defaultBounds.Idle
 	for i := range m.locks.names {
-		for n := &m.locks.names[i]; left > 0 && n.idle.n > 0 && n.idle.First.use.first == 0 && m.storedMemory()+more > most; left-- {
-			n.trim(n.idle.n - 1)
+		for n := &m.locks.names[i]; left > 0 && m.locks.evictable(n) > 0 && m.storedMemory()+more > most; left-- {
+			if !m.locks.keepsSizes() && n.idle.First.use.first != 0 {
+				break
+			}
+			m.locks.evictOldest(n)
 		}
 	}
 }
@@ -119,6 +122,8 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 		}
 		r := s.request(command.SpaceElection, c.Name, c.Target)
 		return unless(r != nil && len(c.Value) <= len(r.detail().value), 0), command.LockShare
+	case command.OpResize:
+		return unless(!m.locks.keepsSizes() || m.locks.lookup(command.SpaceSemaphore, name) != nil, nameMemory), command.LockShare
 	case command.OpAdmit:
 		return unless(m.fences.byName[name] != nil, fenceMemory), command.LockShare
 	case command.OpTake:

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // names are all locks, or all elections, by their names. A name that nobody holds,
@@ -33,19 +34,26 @@ type names struct {
 // idleList has the idle locks, the longest idle first.
 type idleList struct {
 	table.List[lock]
-	n uint64
+	n       uint64
+	resized uint64 // of them; a size changes only while its record is not listed
 }
 
 func (l *idleList) push(k *lock) {
 	l.List.Push(k, inIdle)
 	k.listed = true
 	l.n++
+	if k.resized() {
+		l.resized++
+	}
 }
 
 func (l *idleList) remove(k *lock) {
 	l.List.Remove(k, inIdle)
 	k.listed = false
 	l.n--
+	if k.resized() {
+		l.resized--
+	}
 }
 
 func inIdle(k *lock) *table.Links[lock] { return &k.use.idle }
@@ -142,27 +150,50 @@ func (l *locks) rest(k *lock) {
 	}
 	l.used(k)
 	n := l.of(k.space)
-	if last := n.idle.Last; last != nil {
-		l.changing(last)
+	n.appendIdle(k)
+	if l.evictable(n) > l.limit.Idle {
+		l.evictOldest(n) // more are left to trimIdle
 	}
-	n.idle.push(k)
-	n.trim(max(l.limit.Idle, n.idle.n-1)) // more are left to trimIdle
 }
 
-// trim forgets the names that were idle the longest until no more than most are idle. The
-// floor rises with them: a lock m whose last token was 90 and that is forgotten begins
-// with 91 at least when it comes back, and so does every name that is new.
-func (n *names) trim(most uint64) {
-	for n.idle.n > most {
-		k := n.idle.First
-		n.saved.BeforeWrite(k)
-		n.idle.remove(k)
-		n.floor = max(n.floor, k.last)
-		n.ranked.Remove(k.use.rank)
-		n.byName.Delete(k)
-		n.bytes -= uint64(len(k.name))
-		k.gone = true
+func (n *names) appendIdle(k *lock) {
+	if last := n.idle.Last; last != nil {
+		n.saved.BeforeWrite(last)
 	}
+	n.idle.push(k)
+}
+
+// resized reports whether k is a semaphore whose size differs from its first one. Its record is
+// the only copy of that size, so from version 5 on it is not forgotten.
+func (k *lock) resized() bool {
+	return k.use != nil && k.use.first != 0 && k.use.first != uint64(k.permits)
+}
+
+func (l *locks) keepsSizes() bool { return *l.version >= version.Fifth }
+
+// evictable counts the idle names that may be forgotten.
+func (l *locks) evictable(n *names) uint64 {
+	if l.keepsSizes() {
+		return n.idle.n - n.idle.resized
+	}
+	return n.idle.n
+}
+
+// evictOldest forgets the name that was idle the longest, or moves it to the end of the list if it
+// must be kept. The floor rises to a forgotten name's last token, so that its tokens never repeat.
+func (l *locks) evictOldest(n *names) {
+	k := n.idle.First
+	n.saved.BeforeWrite(k)
+	n.idle.remove(k)
+	if l.keepsSizes() && k.resized() {
+		n.appendIdle(k)
+		return
+	}
+	n.floor = max(n.floor, k.last)
+	n.ranked.Remove(k.use.rank)
+	n.byName.Delete(k)
+	n.bytes -= uint64(len(k.name))
+	k.gone = true
 }
 
 // Fields codes the names in use by name, then the idle ones in the order in which they
@@ -211,12 +242,18 @@ func (n *names) Fields(k *codec.Coder, l *locks, space command.Space) {
 // check verifies that exactly the unused names are idle, and that the records are where
 // lists look for them. An unused name that is not idle would never be forgotten.
 func (n *names) check(most uint64) error {
-	var seen uint64
+	var seen, resized uint64
 	for one := n.idle.First; one != nil; one = one.use.idle.Next {
 		if !one.listed || !one.unused() || n.get(one.name) != one {
 			return fmt.Errorf("L2: %q is filed as idle and is not", one.name)
 		}
 		seen++
+		if one.resized() {
+			resized++
+		}
+	}
+	if resized != n.idle.resized {
+		return fmt.Errorf("names: %d idle semaphores are resized, not %d", resized, n.idle.resized)
 	}
 	for one := range n.from("") {
 		if one.unused() != one.listed {

@@ -182,7 +182,27 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64
 			m.sessions.mark(a, &command.EndSession{Session: id, Reason: "a backup was restored"})
 		}
 	}
+	m.locks.recallSizes(a, &old.locks)
 	return command.Result{Rev: m.LastRev}
+}
+
+// recallSizes repeats a backup's Resize for semaphores that were already used here, as by programs that
+// start before the restore. A size that was set here, or that the backup does not know, stays.
+func (l *locks) recallSizes(a *apply, old *locks) {
+	if !l.keepsSizes() {
+		return
+	}
+	for k := range old.of(command.SpaceSemaphore).from("") {
+		mine := l.lookup(k.space, k.name)
+		if !k.resized() || mine == nil || mine.use != nil && mine.use.first != 0 {
+			continue
+		}
+		if mine.permits == k.permits || k.use.had(uint64(mine.permits)) {
+			u := l.used(l.inUse(k.space, k.name))
+			u.first, u.former = k.use.first, k.use.former
+			l.setPermits(a, mine, uint64(k.permits))
+		}
+	}
 }
 
 // recall takes over the idle names that only the backup knows, with their last tokens (L2).
