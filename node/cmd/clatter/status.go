@@ -40,7 +40,7 @@ a cluster that is starting, give --timeout.`,
 // Values of clusterStatus.Health.
 const (
 	healthOK       = "healthy"
-	healthDegraded = "degraded" // a voter is down
+	healthDegraded = "degraded" // see doctor.Survey.Degraded
 	healthNoQuorum = "no quorum"
 )
 
@@ -53,6 +53,7 @@ type clusterStatus struct {
 	Voters         []string    `json:"voters"`
 	VotersDown     []string    `json:"voters_down"`
 	Standbys       []string    `json:"standbys"`
+	Superseded     []string    `json:"superseded,omitempty"` // as in node.Status
 	Tolerates      int         `json:"tolerates"`
 	ClusterVersion int         `json:"cluster_version"`
 	MembersAlive   int         `json:"members_alive"`
@@ -66,11 +67,12 @@ func summarize(s *doctor.Survey, cluster string) *clusterStatus {
 		Cluster: cluster, Health: healthOK, Leader: s.Raft.Leader, Term: s.Raft.Term, Tolerates: s.Raft.Tolerates,
 		Voters: s.Names(doctor.Member.Votes), VotersDown: s.VotersDown(), Standbys: s.Names(func(m doctor.Member) bool { return m.Role == doctor.RoleStandby }),
 		ClusterVersion: s.Raft.ClusterVersion, MembersAlive: up, MembersFailed: len(s.Members) - up, State: s.State,
+		Superseded: s.Raft.Superseded,
 	}
 	switch {
 	case s.NoQuorum != nil:
 		status.Health = healthNoQuorum
-	case len(status.VotersDown) > 0 || len(s.Raft.Superseded) > 0 || status.Tolerates < (len(status.Voters)-1)/2:
+	case s.Degraded():
 		status.Health = healthDegraded
 	}
 	return status
@@ -98,6 +100,9 @@ func (s *clusterStatus) quorumTable() *table {
 	}
 	t.add("Voters", voters)
 	t.add("Standbys", s.Standbys)
+	if len(s.Superseded) > 0 {
+		t.add("Restarted empty", s.Superseded)
+	}
 	t.add("Tolerates", counted(s.Tolerates, "more voter failure"))
 	t.add("Members", fmt.Sprintf("%d alive, %d failed", s.MembersAlive, s.MembersFailed))
 	return t

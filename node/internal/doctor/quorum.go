@@ -68,6 +68,8 @@ func (e *examination) checkQuorum() {
 	}
 }
 
+const silentVoterAdvice = "Run 'clatter voters' to see which voter has no lag figure, and check its network and disk."
+
 func (e *examination) checkRedundancy(voters int, down []string) {
 	dead := slices.DeleteFunc(slices.Clone(down), func(name string) bool { return e.refused[name] != "" })
 	switch {
@@ -83,8 +85,11 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	case voters == 2:
 		e.report(Warning, "redundancy", "Start a third node that can vote.", "The cluster has two voters, so it stops if either fails.")
 	case e.Raft.Tolerates == 0:
-		e.report(Warning, "redundancy", e.unlessLate("Run 'clatter voters' to see which voter has no lag figure, and check its network and disk.", e.lateVoters()...),
+		e.report(Warning, "redundancy", e.unlessLate(silentVoterAdvice, e.lateVoters()...),
 			"One more failure stops the cluster: not all of its %d voters follow the leader.", voters)
+	case e.Degraded():
+		e.report(Warning, "redundancy", e.unlessLate(silentVoterAdvice, e.lateVoters()...),
+			"The cluster tolerates only %s: not all of its %d voters follow the leader.", display.Count(e.Raft.Tolerates, "more failure"), voters)
 	}
 	for _, m := range e.Members {
 		if lag := e.Raft.Lag[m.Name]; lag > maxLag {

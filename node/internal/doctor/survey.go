@@ -194,3 +194,10 @@ func (s *Survey) Names(keep func(Member) bool) []string {
 func (s *Survey) VotersDown() []string {
 	return s.Names(func(m Member) bool { return m.Votes() && !m.Up() })
 }
+
+// Degraded reports whether the voters of a cluster with a quorum deserve a warning. A single voter
+// does not, but two do, because they fail twice as often.
+func (s *Survey) Degraded() bool {
+	voters := len(s.Names(Member.Votes))
+	return len(s.VotersDown()) > 0 || len(s.Raft.Superseded) > 0 || voters == 2 || s.Raft.Tolerates < (voters-1)/2
+}
