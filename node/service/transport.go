@@ -35,6 +35,9 @@ func (c *Catalog) Transport(next http.RoundTripper) http.RoundTripper {
 	return &transport{catalog: c, next: next, direct: map[string]*http.Transport{}}
 }
 
+// maxServerNames limits transport.direct.
+const maxServerNames = 1024
+
 type transport struct {
 	catalog *Catalog
 	next    http.RoundTripper
@@ -121,6 +124,13 @@ func (t *transport) nextFor(req *http.Request) (http.RoundTripper, error) {
 	defer t.mu.Unlock()
 	direct := t.direct[serverName]
 	if direct == nil {
+		for name, other := range t.direct {
+			if len(t.direct) < maxServerNames {
+				break
+			}
+			other.CloseIdleConnections() // its running requests continue
+			delete(t.direct, name)
+		}
 		direct = base.Clone()
 		direct.Proxy = nil
 		// The copy offers HTTP/2 if base does, but with a TLSClientConfig it speaks it only if forced.

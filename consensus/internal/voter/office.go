@@ -141,6 +141,13 @@ func (v *Voter) followers(view *view) {
 	if l.active == nil {
 		l.active, l.since, l.pulse, l.elected = map[uint64]uint64{}, map[uint64]uint64{}, map[uint64]uint64{}, l.ticks
 	}
+	for id := range l.since {
+		if _, member := s.Progress[id]; !member {
+			delete(l.active, id)
+			delete(l.since, id)
+			delete(l.pulse, id)
+		}
+	}
 	last := s.Progress[v.id].Match
 	view.lag, view.group = map[uint64]uint64{}, map[uint64]standing{}
 	view.match, view.commit = last, s.GetCommit()
