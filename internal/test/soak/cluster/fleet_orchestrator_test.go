@@ -22,23 +22,35 @@ var previous = flag.String("fleet.previous", "", "this package's test binary of 
 // gracePeriod is what the manifests of examples/fleet allow for a stop.
 const gracePeriod = 30 * time.Second
 
-// fleet runs a program as a Deployment does: each instance has a new name, a new address and no
-// directory. A file of seeds stands for the headless Service.
+// fleet runs a program as a Deployment does: each instance has a new name and a new address.
+// A file of seeds stands for the headless Service.
 type fleet struct {
 	t       *testing.T
 	dir     string
-	program []string
+	name    string // the prefix of the instances' names
+	port    string // with its colon
 	net     *network
 	procs   []*process // by host
 	running []int      // hosts, oldest first
+	stuck   []int      // hosts that the seeds list, although nothing runs there
+
+	// These apply to the instances that start next.
+	program []string
+	env     []string // overrides the default settings
+	store   string   // the directory for backups, if any
+	dirs    bool     // each gets a data directory
 }
 
 func newFleet(t *testing.T, program ...string) *fleet {
+	return newFleetIn(t, t.ArtifactDir(), program...)
+}
+
+func newFleetIn(t *testing.T, dir string, program ...string) *fleet {
 	net, err := newNetwork(0)
 	require.NoError(t, err)
 	t.Cleanup(net.close)
-	f := &fleet{t: t, dir: t.ArtifactDir(), program: program, net: net}
-	require.NoError(t, os.Mkdir(filepath.Join(f.dir, "backups"), 0o700))
+	f := &fleet{t: t, dir: dir, name: "fleet-", port: ":7946", program: program, store: "backups", net: net}
+	require.NoError(t, os.MkdirAll(filepath.Join(f.dir, "backups"), 0o700))
 	f.write("secret", rand.Text())
 	f.write("journal", "")
 	t.Cleanup(func() {
@@ -73,7 +85,7 @@ func (f *fleet) logs() string {
 }
 
 func (f *fleet) publishSeeds() {
-	f.write("seeds", strings.Join(append(addresses(f.running...), ""), ":7946\n"))
+	f.write("seeds", strings.Join(append(addresses(slices.Concat(f.running, f.stuck)...), ""), f.port+"\n"))
 }
 
 // start adds instances without waiting for them.
@@ -83,24 +95,50 @@ func (f *fleet) start(count int) {
 	}
 	f.publishSeeds()
 	for range count {
-		i := len(f.procs)
-		name := fmt.Sprint("fleet-", i)
 		require.NoError(f.t, f.net.addHost())
-		program := f.program
-		if *previous != "" && i%2 == 1 && slices.Contains(program, instanceArg) {
-			program = []string{*previous, instanceArg}
-		}
-		cmd := f.net.hosts[i].command(program...)
-		cmd.Dir = f.dir
-		cmd.Env = []string{
-			"GOMAXPROCS=1", "CLATTER_NAME=" + name, "CLATTER_CLUSTER=fleet", "CLATTER_SECRET_FILE=secret",
-			"CLATTER_LISTEN=:7946", "CLATTER_ADVERTISE=" + addresses(i)[0], "CLATTER_TCP=accept",
-			"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_JOIN_COMPLETE=true", "CLATTER_EXPECT=3",
-			"CLATTER_BACKUP_DIR=backups", "CLATTER_BACKUP_INTERVAL=2s",
-		}
-		p, err := startProcess(cmd, f.dir, name)
-		require.NoError(f.t, err)
-		f.procs = append(f.procs, p)
+		f.procs = append(f.procs, f.launch(len(f.procs)))
+	}
+}
+
+// launch starts the instance of a host.
+func (f *fleet) launch(host int) *process {
+	name := fmt.Sprint(f.name, host)
+	program := f.program
+	if *previous != "" && host%2 == 1 && slices.Contains(program, instanceArg) {
+		program = []string{*previous, instanceArg}
+	}
+	cmd := f.net.hosts[host].command(program...)
+	cmd.Dir = f.dir
+	cmd.Env = append([]string{
+		"GOMAXPROCS=1", "TMPDIR=" + f.dir, "CLATTER_NAME=" + name, "CLATTER_CLUSTER=fleet", "CLATTER_SECRET_FILE=secret",
+		"CLATTER_LISTEN=" + f.port, "CLATTER_ADVERTISE=" + addresses(host)[0], "CLATTER_TCP=accept",
+		"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_JOIN_COMPLETE=true", "CLATTER_EXPECT=3",
+	}, f.env...)
+	if f.store != "" {
+		cmd.Env = append(cmd.Env, "CLATTER_BACKUP_DIR="+f.store, "CLATTER_BACKUP_INTERVAL=2s")
+	}
+	if f.dirs {
+		cmd.Env = append(cmd.Env, "CLATTER_DIR="+name)
+	}
+	p, err := startProcess(cmd, f.dir, name)
+	require.NoError(f.t, err)
+	return p
+}
+
+// halt signals instances together, and waits for their exit. They stay listed.
+func (f *fleet) halt(s syscall.Signal, hosts ...int) {
+	for _, i := range hosts {
+		require.NoError(f.t, f.procs[i].signal(s))
+	}
+	for _, i := range hosts {
+		require.NoError(f.t, f.procs[i].wait(s))
+	}
+}
+
+// resume starts halted instances again, with their names, addresses and directories.
+func (f *fleet) resume(hosts ...int) {
+	for _, i := range hosts {
+		f.procs[i] = f.launch(i)
 	}
 }
 
@@ -113,12 +151,7 @@ func (f *fleet) grow(count int) {
 // stop signals the oldest instances together, since those are the voters, and waits for their exit.
 func (f *fleet) stop(s syscall.Signal, count int) {
 	began := time.Now()
-	for _, i := range f.running[:count] {
-		require.NoError(f.t, f.procs[i].signal(s))
-	}
-	for _, i := range f.running[:count] {
-		require.NoError(f.t, f.procs[i].wait(s))
-	}
+	f.halt(s, f.running[:count]...)
 	require.Less(f.t, time.Since(began), gracePeriod)
 	f.t.Logf("%5.1fs %d of %d %v", time.Since(began).Seconds(), count, len(f.running), s)
 	f.running = f.running[count:]
