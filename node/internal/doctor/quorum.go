@@ -109,6 +109,9 @@ func (e *examination) stalledVoters() []string {
 
 // lostVotersAdvice is for a majority of the voters that is down or has come back without a log.
 func (e *examination) lostVotersAdvice() string {
+	if slices.ContainsFunc(e.views, func(v *nodeView) bool { return strings.Contains(v.NotReady, "backup save --stale") }) {
+		return "Check the network first. This node keeps a state that a second cluster may lack, so if its voters cannot return, follow the finding about that cluster."
+	}
 	if len(e.refusingAddrs())+len(e.refused) > 0 {
 		return "Start them with their data directories, and keep every directory. If they are running, they may be refused: compare their secret, certificates and cluster name."
 	}
