@@ -78,13 +78,18 @@ sequential='/internal/(core/(sim|sim/planted|founding|voters|replica)|forming/ex
 # race_packages prints the packages in which the race detector has the most to find.
 race_packages() { tested_packages | grep -vE "$sequential"; }
 
+# The arithmetic of signatures is not instrumented, because it shares no memory. With instrumentation it is
+# so slow that seven Byzantine replicas overload a processor, and their leases run out.
+race_flags='-race -gcflags=.../edwards25519/...=-race=false -gcflags=.../curve25519-voi/...=-race=false'
+export race_flags
+
 # race PACKAGE [FLAG]... tests one package under the race detector. A package that uses synctest
 # gets one processor: with two, the detector crashes on a bubble's timers (golang/go#78156).
 # The two skipped tests would take many minutes, and smaller transfers run the same code.
 race() {
 	local cpu=()
 	[[ $(go list -f '{{.TestImports}} {{.XTestImports}}' "$1") != *@(testing/synctest|node/nodetest)* ]] || cpu=(-cpu 1)
-	go test -race -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
+	go test $race_flags -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
 }
 
 # compile_32bit MODULE compiles the module's packages and tests for a 32-bit processor, without optimizing or linking.

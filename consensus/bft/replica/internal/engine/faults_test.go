@@ -194,8 +194,12 @@ func TestEarlyTimeVotesDoNotShortenALease(t *testing.T) {
 			h.Lie(server.Faults{EarlyVotes: true, FalseAnswers: true})
 		}
 		bob := c.dial("bob")
+		// A session must outlast the blocks that open and renew it, and under the race detector a block can take seconds.
+		writing := time.Now()
+		c.grow(bob, 8)
+		ttl := min(max(time.Since(writing), 2*time.Second), time.Minute)
 		var network cable
-		alice := c.dial("alice", bft.WithSessionTTL(2*time.Second), bft.WithDialer(network.dial))
+		alice := c.dial("alice", bft.WithSessionTTL(ttl), bft.WithDialer(network.dial))
 		var first *lock.Hold
 		c.await("alice has the lock", func() bool { // so short a session can end first on a busy machine
 			first, _ = alice.Mutex("lease").Lock(c.context())
