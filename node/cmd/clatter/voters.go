@@ -96,9 +96,9 @@ func (c voterChange) command(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: c.verb + " NODE", Short: c.short, Long: c.short + ".\n\n" + c.long, Args: argCount(1, 1),
 		ValidArgsFunction: a.completeFirst(memberNames),
-		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
+		RunE: a.observing(func(ctx context.Context, n *node.Node, args []string) error {
 			name := args[0]
-			raft, err := a.doctor(n).RaftStatus(ctx)
+			raft, err := a.awaitLeader(ctx, n)
 			if err != nil {
 				return err
 			}
@@ -129,6 +129,20 @@ func (c voterChange) command(a *app) *cobra.Command {
 			return a.printLine(map[string]string{"action": c.verb, "node": name}, c.done, name)
 		}),
 	}
+}
+
+// awaitLeader returns the status once the cluster has a leader. That is all that a change of voters needs,
+// and it is how an operator repairs a strict cluster that serves no calls.
+func (a *app) awaitLeader(ctx context.Context, n *node.Node) (node.Status, error) {
+	if raft, err := a.doctor(n).RaftStatus(ctx); err == nil && raft.Leader != "" {
+		return raft, nil
+	}
+	_, noQuorum := a.connect(ctx)
+	raft, err := a.doctor(n).RaftStatus(ctx)
+	if noQuorum != nil && raft.Leader == "" {
+		return raft, noQuorum
+	}
+	return raft, err
 }
 
 func memberNames(_ context.Context, n *node.Node, _ []string, _ string) (names []string) {
