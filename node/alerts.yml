@@ -81,6 +81,21 @@ groups:
           summary: '{{ $labels.instance }} has seen a second cluster of the same name, which may have granted the same locks.'
           description: Run clatter doctor, and check Join and Cluster. See docs/forming.md.
 
+      - alert: ClatterCertificateExpiring
+        expr: clatter_certificate_expiring == 1 and clatter_certificate_remaining_seconds > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.file }} of {{ $labels.instance }}, or its authority, expires soon.
+          description: Renew it. The node's log and 'clatter doctor' have the date.
+
+      - alert: ClatterCertificateInvalid
+        expr: clatter_certificate_remaining_seconds == 0
+        labels: {severity: critical}
+        annotations:
+          summary: The {{ $labels.file }} of {{ $labels.instance }}, or its authority, has expired or is not valid yet.
+          description: Check the clock, and renew the certificate before any restart, because only open connections still work.
+
       - alert: ClatterAddressLost
         expr: clatter_address_lost == 1
         labels: {severity: critical}

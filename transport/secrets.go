@@ -98,7 +98,7 @@ func (t *Transport) ExplainRefusal(ctx context.Context, addr netip.AddrPort) str
 	case found == identity.OtherCluster:
 		return fmt.Sprintf("has the same secret, but its cluster name is not %q", t.cfg.Cluster)
 	case found == identity.Neither && t.cfg.TLS != nil:
-		return "has the same secret and cluster name, so the TLS certificates or settings do not match"
+		return "has the same secret and cluster name, so the TLS certificates or settings do not match, or a certificate has expired"
 	case found == identity.Neither:
 		return "accepts this node's secret and cluster name, but has TLS set or uses a first secret that this node lacks"
 	}

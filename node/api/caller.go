@@ -37,6 +37,7 @@ type caller struct {
 
 type callerKey struct{}
 
+// The clients recognize this text, and repeat the call on a new connection.
 var errCertificateExpired = refuse(errUnauthenticated, "the client certificate has expired")
 
 // identify authenticates a request. It returns a caller also with an error.
@@ -74,6 +75,13 @@ func (h *Handler) identify(r *http.Request) (c *caller, err error) {
 		return c, refuse(errUnauthenticated, "the caller's %s", problem)
 	}
 	return c, nil
+}
+
+// shouldReconnect reports whether the connection's certificate is about to expire, or has expired. A
+// caller can present its renewed one only on a new connection.
+func (c *caller) shouldReconnect() bool {
+	cert := c.Certificate
+	return cert != nil && cert.NotAfter.Sub(c.arrived) < min(cert.NotAfter.Sub(cert.NotBefore)/10, 30*time.Second)
 }
 
 func isLocal(addr net.Addr) bool {

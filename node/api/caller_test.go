@@ -204,3 +204,17 @@ func TestWatchesAndWaitsEndWithTheirCredential(t *testing.T) {
 		require.Empty(t, continues)
 	})
 }
+
+func TestAConnectionIsClosedBeforeItsCertificateExpires(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		cert := &x509.Certificate{NotAfter: time.Now().Add(35 * time.Second), URIs: []*url.URL{{Scheme: "spiffe", Host: "example.org", Path: "/node/web"}}}
+		c.edit = func(r *http.Request) { r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{cert}}} }
+		require.Empty(t, c.ok("Scan", "").Header().Get("Connection"))
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "close", c.ok("Scan", "").Header().Get("Connection"))
+		time.Sleep(30 * time.Second)
+		refusal := c.fails("unauthenticated", "Scan", "")
+		require.Equal(t, "close", refusal.Header().Get("Connection"))
+		require.Contains(t, refusal.get("message"), "the client certificate has expired", "the clients look for this text")
+	})
+}

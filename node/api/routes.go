@@ -83,6 +83,9 @@ func (h *Handler) addRoutes() error {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rt := h.routes[r.URL.Path]
 	c, err := h.identify(r)
+	if c.shouldReconnect() {
+		w.Header().Set("Connection", "close") // on HTTP/2 this sends GOAWAY, and other calls continue
+	}
 	switch kind := r.Header.Get("Content-Type"); {
 	case err != nil:
 	case rt == nil:

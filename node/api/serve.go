@@ -5,10 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
+	"log"
 	"net"
 	"net/http"
+	"strings"
 	"time"
+
+	"github.com/clatter-go/clatter/node/internal/certfile"
 )
 
 // streamWindow is how much of a request HTTP/2 accepts before the handler reads it.
@@ -31,6 +34,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 	if config != nil && config.ClientAuth >= tls.VerifyClientCertIfGiven && config.ClientCAs == nil && config.GetConfigForClient == nil {
 		return invalid("the TLS configuration of the API has no ClientCAs, so it would accept certificates of any public authority")
 	}
+	defer certfile.Watch(&h.host.Files, "certificate", h.log, func() *tls.Config { return config })()
 	// Above the limits, so that a client is refused and does not queue its renewals behind its watches.
 	streams := 2 * (h.quotas.limits[ordinary] + h.quotas.limits[urgent] + h.quotas.limits[waiting])
 	server := &http.Server{
@@ -42,7 +46,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: min(streams, 1<<14) * streamWindow,
 		},
 		BaseContext: func(net.Listener) context.Context { return context.WithValue(context.Background(), ownServer{}, true) },
-		ErrorLog:    slog.NewLogLogger(h.log.Handler(), slog.LevelWarn),
+		ErrorLog:    log.New(serverLog{h}, "", 0),
 	}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetHTTP2(true)
@@ -68,4 +72,21 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 		return fmt.Errorf("serve the API: %w", err)
 	}
 	return nil
+}
+
+// serverLog takes the lines of an http.Server, which reports failed handshakes in no other way.
+type serverLog struct{ h *Handler }
+
+func (l serverLog) Write(line []byte) (int, error) {
+	text := strings.TrimSpace(string(line))
+	rest, handshake := strings.CutPrefix(text, "http: TLS handshake error from ")
+	switch addr, cause, _ := strings.Cut(rest, ": "); {
+	case !handshake:
+		l.h.log.Warn(text)
+	case cause == "EOF" || strings.HasPrefix(cause, "read "): // as after a TCP probe
+		l.h.log.Debug(text)
+	default:
+		l.h.note(unauthenticated, &caller{addr: addr}, "the TLS handshake failed: "+cause)
+	}
+	return len(line), nil
 }

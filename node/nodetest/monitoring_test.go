@@ -6,6 +6,8 @@ package nodetest_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -31,6 +33,8 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/servicefile"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -110,6 +114,13 @@ func (s *scraped) limitDeadTasks(limits ...int64) {
 		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitQueueDeadTasks, limit))
 		s.run(2*scrapeInterval, nil)
 	}
+}
+
+// useCertificate gives the client a certificate that is a year old and has so much time left.
+func (s *scraped) useCertificate(left time.Duration) {
+	leaf := &x509.Certificate{NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(left)}
+	config, host := &tls.Config{Certificates: []tls.Certificate{{Leaf: leaf}}}, attach.Of(s.client)
+	s.t.Cleanup(certfile.Watch(&host.Files, "certificate", host.Logger, func() *tls.Config { return config }))
 }
 
 func (s *scraped) lock(name string) *lock.Hold {
@@ -371,6 +382,14 @@ var alertFaults = []struct {
 	{alert: "ShardsNotRunning", fault: func(s *scraped) {
 		runShards(s.t, s.client, "tenants", shard.Config{Count: 2, MaxPerNode: 1}, nil)
 		s.run(6*time.Minute, nil) // the shard that runs must not count as a lock that is held too long
+	}},
+	{alert: "CertificateExpiring", fault: func(s *scraped) {
+		s.useCertificate(time.Hour)
+		s.run(2*time.Minute, nil)
+	}},
+	{alert: "CertificateInvalid", fault: func(s *scraped) {
+		s.useCertificate(scrapeInterval)
+		s.run(3*scrapeInterval, nil)
 	}},
 	{alert: "ReloadFailed", fault: func(s *scraped) {
 		path := filepath.Join(s.t.TempDir(), "services.yaml")

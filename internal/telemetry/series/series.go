@@ -14,6 +14,8 @@ const (
 	ServiceUnavailable
 	ServiceFailovers
 	ReloadFailed
+	CertificateRemaining
+	CertificateExpiring
 	OutboxWaiting
 	OutboxAge
 	OutboxParked
@@ -59,6 +61,9 @@ var Families = [count]Family{
 	ServiceFailovers:     {"clatter_service_failovers_total", "Picks that chose an instance at another site.", []string{"service"}, false},
 
 	ReloadFailed: {"clatter_reload_failed", "1 while a secret, certificate, policy, services or tokens file of this node is not in force.", []string{"file"}, true},
+
+	CertificateRemaining: {"clatter_certificate_remaining_seconds", "Time until a certificate in use or its authority expires; 0 if it is not valid.", []string{"file"}, true},
+	CertificateExpiring:  {"clatter_certificate_expiring", "1 while a certificate in use or its authority expires soon or is not valid.", []string{"file"}, true},
 
 	OutboxWaiting:    {"clatter_outbox_waiting_rows", "Committed rows that are not tasks yet.", []string{"outbox"}, true},
 	OutboxAge:        {"clatter_outbox_oldest_waiting_seconds", "Age of the oldest waiting row.", []string{"outbox"}, true},

@@ -1,4 +1,5 @@
-// Package certfile reads the PEM files of a certificate, its key and its authorities, and reloads them.
+// Package certfile reads the PEM files of a certificate, its key and its authorities, reloads them, and
+// reports their expiry.
 package certfile
 
 import (

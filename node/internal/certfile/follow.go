@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"strings"
 	"sync"
@@ -50,24 +51,24 @@ func (f Paths) Load(names Paths) (*tls.Config, error) {
 // Follow replaces a wire.TLS that came from Load, so that each new connection gets the last good version
 // of the files, until stop is called. What the program has changed takes precedence: its own RootCAs stay,
 // and with its own certificate or a function for one, nothing is reloaded. files and name are as for
-// [conffile.File.Follow].
+// [Watch], which also covers a certificate that is not reloaded.
 func Follow(wire *transport.Config, files *conffile.Files, name string) (stop func()) {
 	base := wire.TLS
-	if base == nil || len(base.Certificates) != 1 || base.GetCertificate != nil || base.GetClientCertificate != nil || base.GetConfigForClient != nil {
+	if !hasFixedCertificates(base) {
 		return func() {}
 	}
 	found, _ := origins.Load(weak.Make(base.Certificates[0].Leaf))
 	from, ok := found.(origin) // a copy, because several nodes may start with one configuration
-	if !ok {
-		return func() {}
+	first := &tls.Config{Certificates: base.Certificates, RootCAs: base.RootCAs}
+	if !ok || len(base.Certificates) > 1 {
+		return Watch(files, name, wire.Logger, func() *tls.Config { return first })
 	}
-	var current atomic.Pointer[tls.Config]
-	current.Store(&tls.Config{Certificates: base.Certificates, RootCAs: base.RootCAs})
+	from.file.Initial = first
 	ownRoots := !from.roots.Equal(base.RootCAs)
 	// A node need not trust its own issuer. If it does at first, all later files must.
 	leaf := base.Certificates[0].Leaf
 	trusted := verify(base, time.Now()) == nil || verify(base, leaf.NotAfter) == nil
-	apply := func(next *tls.Config) error {
+	prepare := func(next *tls.Config) error {
 		if ownRoots {
 			next.RootCAs = base.RootCAs
 		}
@@ -80,13 +81,35 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 			cause, _, _ := strings.Cut(err.Error(), ": current time") // a text that changes would be logged at every poll
 			return errors.New("a peer with the same authorities would refuse the certificate: " + cause)
 		}
-		current.Store(next)
 		return nil
 	}
-	from.file.Refresh(apply) // Load may have been long ago
+	current, stop := Reload(&from.file, files, name, wire.Logger, prepare)
 	wire.TLS = base.Clone()
-	wire.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return current.Load(), nil }
-	return from.file.Follow(files, name, wire.Logger, apply)
+	wire.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil }
+	return stop
+}
+
+// Reload follows the files of a certificate, and its dates as [Watch] does, until stop is called. current
+// returns the last good version, beginning with file.Initial. prepare completes or refuses each later one.
+func Reload(file *conffile.File[*tls.Config], files *conffile.Files, name string, log *slog.Logger, prepare func(*tls.Config) error) (current func() *tls.Config, stop func()) {
+	var good atomic.Pointer[tls.Config]
+	good.Store(file.Initial)
+	apply := func(next *tls.Config) error {
+		if err := prepare(next); err != nil {
+			return err
+		}
+		if err := checkSuccessor(good.Load(), next); err != nil {
+			return err
+		}
+		good.Store(next)
+		return nil
+	}
+	file.Refresh(apply) // it may have been opened long ago
+	stopFile, stopDates := file.Follow(files, name, log, apply), Watch(files, name, log, good.Load)
+	return good.Load, func() {
+		stopFile()
+		stopDates()
+	}
 }
 
 // verify checks the certificate of c against its authorities at a time, for both ends of a connection.

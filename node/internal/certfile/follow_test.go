@@ -38,7 +38,7 @@ type authority struct {
 func newAuthority(t *testing.T, name string) *authority {
 	public, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
-	cert := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
+	cert := &x509.Certificate{NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	cert.Subject.CommonName = name
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, public, key)
 	require.NoError(t, err)

@@ -9,10 +9,12 @@ import (
 	"github.com/clatter-go/clatter/internal/telemetry/series"
 )
 
-// Files records whether the files that a node reloads are in force. The zero value is ready for use.
+// Files records whether the files that a node reloads are in force, and how long its certificates
+// stay valid. The zero value is ready for use.
 type Files struct {
-	mu      sync.Mutex
-	tracked []*tracked
+	mu           sync.Mutex
+	tracked      []*tracked
+	certificates map[*Validity]string // the names
 }
 
 type tracked struct{ name, problem string }
@@ -52,9 +54,13 @@ func (f *Files) Problems() map[string]string {
 	return problems
 }
 
-// Collect is the source of clatter_reload_failed.
+// Collect is the source of clatter_reload_failed and of the gauges of certificates.
 func (f *Files) Collect(add series.Add) {
 	for name, problem := range f.all() {
 		add(series.ReloadFailed, float64(min(len(problem), 1)), name)
+	}
+	for name, v := range f.Certificates() {
+		add(series.CertificateRemaining, v.Remaining.Seconds(), name)
+		add(series.CertificateExpiring, float64(min(len(v.Problem), 1)), name)
 	}
 }

@@ -11,6 +11,7 @@ import (
 // checkPolicies compares the Authorize of the nodes. It leaves out those that do not report theirs.
 func (e *examination) checkPolicies() {
 	e.checkFiles()
+	e.checkCertificates()
 	nodes := map[string][]string{} // by policy
 	for _, v := range e.views {
 		if v.err == nil && v.Policy != "" {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 )
 
 // MethodStatus is answered with a JSON object: node.Status under "raft", and the fields of
@@ -38,6 +39,9 @@ type Details struct {
 
 	// BadFiles says why files that the node reloads, such as "policy", are not in force.
 	BadFiles map[string]string `json:"bad_files,omitempty"`
+
+	// Certificates has the certificates in use, under the same names.
+	Certificates map[string]conffile.Validity `json:"certificates,omitempty"`
 
 	API []APIProblem `json:"api,omitempty"`
 

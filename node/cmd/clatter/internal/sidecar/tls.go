@@ -3,7 +3,6 @@ package sidecar
 import (
 	"crypto/tls"
 	"errors"
-	"sync/atomic"
 
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
@@ -31,8 +30,7 @@ func (s *Server) followTLS(n *node.Node) (_ *tls.Config, stop func()) {
 	if s.tls == nil {
 		return nil, func() {}
 	}
-	var current atomic.Pointer[tls.Config]
-	apply := func(config *tls.Config) error {
+	prepare := func(config *tls.Config) error {
 		config.NextProtos = []string{"h2", "http/1.1"} // net/http does not add them to a result of GetConfigForClient
 		if s.clientCerts {
 			config.SessionTicketsDisabled = true // a ticket could outlive its authority
@@ -40,11 +38,10 @@ func (s *Server) followTLS(n *node.Node) (_ *tls.Config, stop func()) {
 				config.ClientAuth = tls.VerifyClientCertIfGiven
 			}
 		}
-		current.Store(config)
 		return nil
 	}
-	_ = apply(s.tls.Initial)
+	_ = prepare(s.tls.Initial)
 	host := attach.Of(n)
-	config := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current.Load(), nil }}
-	return config, s.tls.Follow(&host.Files, "certificate", host.Logger.With("node", n.Name()), apply)
+	current, stop := certfile.Reload(s.tls, &host.Files, "certificate", host.Logger.With("node", n.Name()), prepare)
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil }}, stop
 }
