@@ -205,6 +205,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	n.offer(cfg, env)
+	n.host.ClusterVersion = n.clusterVersion
 	n.host.Add(&attach.Part{Close: n.hooks.Metrics.Attach(n.host.Files.Collect)})
 	if n.rules != nil && n.rules.follow != nil {
 		n.rules.follow(n, &cfg)

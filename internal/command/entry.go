@@ -399,6 +399,10 @@ type OnceKey struct {
 
 func (m *OnceKey) Fields(k *codec.Coder) { k.String(&m.Key); k.Bytes(&m.Digest) }
 
+// RequestSuffix marks a once key that a client has generated only for its own retries. From version 5 on,
+// the result is stored apart from the others, and the suffix is not part of the key.
+const RequestSuffix = "/clatter.request"
+
 // LatchPrefix begins the keys of latches. From version 3 on, deleting such a key voids the OnceKeys
 // that counted it down.
 const LatchPrefix = "clatter.barrier/latch/"

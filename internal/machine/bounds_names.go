@@ -29,7 +29,7 @@ func (m *Machine) used() *command.Bounds {
 		EventBytes:   m.history.bytes,
 		Idle:         p.idle,
 		OnceKeys:     uint64(len(m.onceKeys.line)),
-		OnceBytes:    m.onceKeys.bytes,
+		OnceBytes:    max(m.onceKeys.bytes, m.requests.bytes),
 	}
 	m.tasks.Usage(used)
 	return used

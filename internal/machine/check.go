@@ -31,6 +31,9 @@ func (m *Machine) Check() error {
 	if err := m.onceKeys.check(m.clock); err != nil {
 		return err
 	}
+	if err := m.requests.check(m.clock); err != nil {
+		return err
+	}
 	if err := m.locks.check(m.ClusterVersion); err != nil {
 		return err
 	}

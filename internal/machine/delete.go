@@ -12,12 +12,12 @@ func (m *Machine) deleteRecord(c *command.Delete) command.Result {
 	switch c.Kind {
 	case command.RecordCounter:
 		m.counters.delete(c.Name)
-		m.onceKeys.void(counterSubject, c.Name)
+		m.voidResults(counterSubject, c.Name)
 	case command.RecordDirectory:
 		m.keys.deleteDirectory(c.Name)
 	case command.RecordLimiter:
 		m.limits.Delete(c.Name)
-		m.onceKeys.void(limiterSubject, c.Name)
+		m.voidResults(limiterSubject, c.Name)
 	case command.RecordFence:
 		return m.fences.delete(c.Name)
 	default:
@@ -33,7 +33,7 @@ func (m *Machine) deleteQueue(a *apply, s *session, in *codec.Coder) command.Res
 	c.Fields(&again)
 	r := m.tasks.Execute(&a.Step, &s.Session, command.OpDeleteQueue, in)
 	if r.Code == command.OK {
-		m.onceKeys.void(queueSubject, c.Queue)
+		m.voidResults(queueSubject, c.Queue)
 	}
 	return r
 }

@@ -81,7 +81,7 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 		s.window.refuse(c.Seq) // the sender is told that nothing happened: no copy may happen after that
 		return refused
 	}
-	r := m.onceKeys.named(a, c, func() command.Result {
+	r := m.named(a, c, func() command.Result {
 		if r := m.admit(s, c); r.Code != command.OK {
 			return r
 		}
@@ -156,7 +156,7 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 			r := m.keys.txn(a, c)
 			m.turns.Use(s.ID, c.Checks, a.Clock)
 			if r.Code == command.OK {
-				m.onceKeys.voidLatches(c)
+				m.voidLatches(c)
 			}
 			c.Submits = nil // their payloads alias the log entry
 			return r

@@ -37,6 +37,7 @@ type Machine struct {
 	tasks    *tasktable.Table
 	seats    seats
 	onceKeys onceKeys
+	requests onceKeys // see Machine.named
 	fences   fences
 	limits   *limittable.Table
 	arrival  arrival
@@ -60,7 +61,7 @@ func New() *Machine {
 		Shared:   table.Shared{ClusterVersion: version.First, LastRev: 1}, // of the empty state: to watchers revision 0 means now
 		limit:    defaultBounds,
 		sessions: newSessions(), keys: newKeys(), counters: newCounters(),
-		seats: newSeats(), onceKeys: newOnceKeys(), fences: newFences(), limits: limittable.New(),
+		seats: newSeats(), onceKeys: newOnceKeys(), requests: newRequests(), fences: newFences(), limits: limittable.New(),
 	}
 	m.tasks = tasktable.New(m.taskEnv())
 	m.wire()
@@ -76,7 +77,7 @@ func (m *Machine) Rev() command.Rev { return m.LastRev }
 func (m *Machine) wire() {
 	l := &m.limit
 	m.history.limit, m.sessions.limit, m.locks.limit, m.keys.limit = l, l, l, l
-	m.counters.limit, m.onceKeys.limit, m.fences.limit, m.arrival.limit = l, l, l, l
+	m.counters.limit, m.onceKeys.limit, m.requests.limit, m.fences.limit, m.arrival.limit = l, l, l, l, l
 	m.limits.Attach(l)
 	m.locks.sessions, m.locks.version = &m.sessions, &m.ClusterVersion
 	m.fences.locks = &m.locks

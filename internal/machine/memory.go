@@ -13,7 +13,7 @@ import (
 //	1/16   the history, which drops its oldest changes
 //	1/8    finished tasks, likewise
 //
-// Dead letters and the results of once keys count as data. The latter also drop their oldest at 1/16.
+// Dead letters and the results of once keys count as data. Each table of the latter drops its oldest at 1/16.
 
 // The heap that one record takes beside its bytes, with its places in maps, trees and heaps.
 const (
@@ -61,14 +61,14 @@ func (m *Machine) storedMemory() uint64 {
 	l, limits := &m.locks, m.limits.Usage()
 	taskBytes, taskRecords := m.tasks.StoredMemory()
 	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + limits.KeyBytes +
-		m.onceKeys.bytes + taskBytes + m.arrival.size
+		m.onceKeys.bytes + m.requests.bytes + taskBytes + m.arrival.size
 	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns))*sessionMemory + l.requests*holdMemory + uint64(len(l.reserved))*reservedBytes
 	for i := range l.names {
 		bytes += l.names[i].bytes
 		n += uint64(l.names[i].len()) * nameMemory
 	}
 	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
-	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.line))*onceMemory
+	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.line)+len(m.requests.line))*onceMemory
 	n += limits.Limiters*limiterMemory + limits.Buckets*bucketMemory + limits.Leases*leaseMemory
 	return n + table.Allocated(bytes) + taskRecords + m.history.trimmed.memory()
 }

@@ -23,6 +23,8 @@ type onceKeys struct {
 	limit *command.Bounds
 	views table.SliceBarrier // of line
 
+	elastic bool // results within onceLeast are limited only by their bytes
+
 	subjects map[string]*subject // that have results and are not deleted
 	voids    uint64              // deletions of subjects; not part of the state
 }
@@ -80,7 +82,10 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	}
 	t.trim(a, 0, 1) // room for one more, at the cost of the oldest that may go
 	// Above a lowered limit it is enough that one was forgotten.
-	if (uint64(len(t.line)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
+	if (!t.elastic && uint64(len(t.line)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
+		if t.elastic {
+			return command.Result{Code: command.KeysFull, N: uint64(len(t.line))}
+		}
 		return command.Result{Code: command.KeysFull, N: t.limit.OnceKeys}
 	}
 	r := execute()

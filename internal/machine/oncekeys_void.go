@@ -86,10 +86,10 @@ func (t *onceKeys) void(kind, name string) {
 }
 
 // voidLatches voids the results of the latches that a transaction has deleted.
-func (t *onceKeys) voidLatches(c *command.Txn) {
+func (m *Machine) voidLatches(c *command.Txn) {
 	for i := range c.Ops {
 		if op := &c.Ops[i]; op.Kind == command.KeyDelete && strings.HasPrefix(op.Key, command.LatchPrefix) {
-			t.void(latchSubject, op.Key)
+			m.voidResults(latchSubject, op.Key)
 		}
 	}
 }

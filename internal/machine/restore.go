@@ -165,7 +165,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64
 	m.limits.Recall(&a.Step, old.limits, uint64(max(table.SubWall(a.Wall, old.wall), 0)))
 	m.tasks.DropDeclarations(&a.Step)
 	old.tasks.KeepSettings(m.tasks, a.Clock)
-	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
+	m.keys, m.counters, m.tasks, m.onceKeys, m.requests = old.keys, old.counters, old.tasks, old.onceKeys, old.requests
 	m.wire()
 	if m.MemoryLimit() != 0 { // it describes the present machines
 		old.limit.Memory = m.limit.Memory

@@ -51,6 +51,7 @@ func (m *Machine) sections() []section {
 		{16, version.Second, m.tasks.TurnFields},
 		{33, version.Second, m.tasks.CorrectionFields},
 		{150, version.Third, m.floorFields},
+		{166, version.Fifth, m.requests.Fields},
 	}
 }
 

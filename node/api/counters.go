@@ -22,7 +22,7 @@ func (h *Handler) getCounter(ctx context.Context, c *caller, req *pb.NameRequest
 }
 
 func (h *Handler) addCounter(ctx context.Context, c *caller, req *pb.AddCounterRequest) (*pb.Counter, error) {
-	opts, err := onceOption(c, req.Name, req, counter.OnceKey)
+	opts, err := onceOption(h, c, req.Name, req, counter.OnceKey)
 	if err = cmp.Or(err, h.authorize(c, command.OpAdd, writing(permit.Counter, req.Name))); err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func (h *Handler) addCounter(ctx context.Context, c *caller, req *pb.AddCounterR
 }
 
 func (h *Handler) allow(ctx context.Context, c *caller, req *pb.AllowRequest) (*pb.AllowResponse, error) {
-	opts, err := onceOption(c, req.Name, req, limit.OnceKey)
+	opts, err := onceOption(h, c, req.Name, req, limit.OnceKey)
 	if err = cmp.Or(err, h.authorize(c, command.OpTake, writing(permit.Limiter, req.Name))); err != nil {
 		return nil, err
 	}

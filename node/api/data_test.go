@@ -264,3 +264,18 @@ func TestADrainedInstanceIsNotListed(t *testing.T) {
 		require.Empty(t, listed())
 	})
 }
+
+func TestRandomRequestIDsDoNotCountAsOnceKeys(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		require.NoError(t, n.Admin().SetLimit(t.Context(), node.LimitOnceKeys, 1))
+		for i, call := range [][2]string{
+			{"Put", `"key":"k"`}, {"Delete", `"key":"k"`}, {"AddCounter", `"name":"c","delta":1`},
+			{"Allow", `"name":"l","rate":9`}, {"SubmitTask", `"queue":"q","payload":1`},
+		} {
+			const request = `{%s,"requestId":"9b1deb4d-3b7d-4bad-9bdd-%012d"}`
+			require.Equal(t, c.ok(call[0], request, call[1], i).Body, c.ok(call[0], request, call[1], i).Body)
+		}
+		c.ok("Put", `{"key":"k","requestId":"payment-1"}`)
+		c.fails("full", "Put", `{"key":"k","requestId":"payment-2"}`)
+	})
+}

@@ -3,13 +3,20 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"regexp"
 	"strings"
 	"unicode"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 const maxRequestID = 256
+
+// randomUUID matches the IDs that the clients of all releases generate.
+var randomUUID = regexp.MustCompile(`^(?i)[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)
 
 // request is a message that may be repeated.
 type request interface {
@@ -43,8 +50,9 @@ func checkRequestID(req request) error {
 
 // onceKey returns the cluster's idempotency key for a request, or "" if it has no ID. The key is the
 // caller's alone, and the same on every node and in every release. It begins with the name that the
-// request changes, so that a node whose role has only a prefix may use it.
-func (c *caller) onceKey(name string, req request) (string, error) {
+// request changes, so that a node whose role has only a prefix may use it. The key of a random UUID
+// is marked, so that plain calls do not use up the once keys of programs.
+func (h *Handler) onceKey(c *caller, name string, req request) (string, error) {
 	if err := checkRequestID(req); err != nil || req.GetRequestId() == "" {
 		return "", err
 	}
@@ -52,12 +60,16 @@ func (c *caller) onceKey(name string, req request) (string, error) {
 		name = name[:i]
 	}
 	sum := sha256.Sum256([]byte(c.Name + "\x00" + req.GetRequestId()))
-	return strings.ToValidUTF8(name[:min(len(name), 200)], "") + "/" + base64.RawURLEncoding.EncodeToString(sum[:18]), nil
+	key := strings.ToValidUTF8(name[:min(len(name), 200)], "") + "/" + base64.RawURLEncoding.EncodeToString(sum[:18])
+	if h.host.ClusterVersion() >= version.Fifth && randomUUID.MatchString(req.GetRequestId()) {
+		key += command.RequestSuffix
+	}
+	return key, nil
 }
 
 // onceOption returns a package's OnceKey option if the request has an ID.
-func onceOption[Option any](c *caller, name string, req request, option func(string) Option) ([]Option, error) {
-	key, err := c.onceKey(name, req)
+func onceOption[Option any](h *Handler, c *caller, name string, req request, option func(string) Option) ([]Option, error) {
+	key, err := h.onceKey(c, name, req)
 	if key == "" {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func (h *Handler) submitTask(ctx context.Context, c *caller, req *pb.SubmitTaskRequest) (*pb.SubmitTaskResponse, error) {
-	opts, err := onceOption(c, req.Queue, req, workqueue.OnceKey)
+	opts, err := onceOption(h, c, req.Queue, req, workqueue.OnceKey)
 	if err = cmp.Or(err, h.authorize(c, command.OpSubmit, writing(permit.Queue, req.Queue))); err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 		return nil, err
 	}
 	var once command.OnceKey
-	if once.Key, _ = c.onceKey(first, req); once.Key != "" { // requestDigest has checked the ID
+	if once.Key, _ = h.onceKey(c, first, req); once.Key != "" { // requestDigest has checked the ID
 		once.Digest = sum[:]
 	}
 	unbound := h.bindSessions(c, req, txn)

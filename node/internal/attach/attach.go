@@ -51,6 +51,9 @@ type Host struct {
 	// Files has the state of the files that the node and its agent reload.
 	Files conffile.Files
 
+	// ClusterVersion returns the highest cluster version that the node has learned of, without a call.
+	ClusterVersion func() int
+
 	// Note is what the node last announced about itself.
 	Note atomic.Pointer[membership.Note]
 

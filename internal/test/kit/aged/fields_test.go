@@ -29,7 +29,7 @@ type field struct {
 	places []*place
 }
 
-// place counts the values of a field that were written with one call stack, and so in one section.
+// place counts the values of a field that were written with one call stack, in one section.
 type place struct {
 	field   *field
 	offset  int // of the first
@@ -42,7 +42,11 @@ func observe(m *machine.Machine) (fields []*field, ran map[line]bool) {
 	byStack, byPath := map[stack]*place{}, map[string]*field{}
 	ran = map[line]bool{}
 	k := codec.Writer([]byte{m.ClusterVersion}, m.ClusterVersion)
+	ahead := sectionsOf(m.Encode())
 	k.Observe(func(zero bool, offset int) {
+		for ; len(ahead) > 0 && offset >= ahead[0].from; ahead = ahead[1:] {
+			clear(byStack) // two tables of one type have the same stacks
+		}
 		var s stack
 		n := runtime.Callers(2, s[:])
 		p := byStack[s]

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 func (b *builder) write(ops ...command.KeyOp) { b.do(b.app, command.OpTxn, &command.Txn{Ops: ops}) }
@@ -53,6 +54,9 @@ func (b *builder) onceKeys() {
 	}
 	once(many, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "aged/once"}}})
 	once(many+1, command.OpSubmit, &command.Submit{Queue: "deleted", Tasks: []command.TaskSpec{{}}})
+	for i := 0; i < many && b.version >= version.Fifth; i++ {
+		b.add(b.app, command.OpAdd, &command.Add{Name: "aged/requests", Delta: 1}).Once = command.OnceKey{Key: name("request", i) + command.RequestSuffix, Digest: value(i, 32)}
+	}
 	b.add(b.app, command.OpDeleteQueue, &command.DeleteQueue{Queue: "deleted", Force: true})
 	b.commit()
 }
