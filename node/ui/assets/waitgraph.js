@@ -34,7 +34,8 @@ export function waitGraph(locks, kind) {
       place && [h('circle', {cx: lx, cy: ly, r: 8}), h('text', {x: lx, y: ly + 3.5}, place)]);
   };
   const box = (column, cy, label, detail, color) => {
-    const [x, width, length] = columns[column];
+    const [x, width, most] = columns[column];
+    const length = details && !color ? Math.min(most, Math.floor((width - 33 - 6.4 * detail.length) / 7.6)) : most; // beside the count of waiters
     return h('g.box', {class: color ?? 'lock', transform: `translate(${x} ${cy - BOX / 2})`},
       h('title', `${label} ${detail}`), h('rect', {width, height: BOX, rx: color ? BOX / 2 : 7}),
       h('text.name', {x: 14, y: 20.5}, clip(label, length)), details && h('text.detail', {x: width - 13, y: 20.5}, detail));
