@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
@@ -61,7 +62,7 @@ func (a *answer) heard(current bool) {
 // The task is the caller's for d, and longer if it calls Extend: when that has passed Context
 // ends with [ErrTimeout], and the attempt has failed. So a task that was forgotten comes back,
 // and those of a node that died do after [Config].Lease. Task.Claim fences the attempt as it does
-// a handler's.
+// a handler's. [Timeout] does not apply, because the caller decides when to extend.
 //
 // When ctx ends first its cause is returned, and no task was taken. If a limit of the cluster kept
 // this node from asking for tasks, the error also wraps that refusal. [consensus.ErrClosed]: the
@@ -121,7 +122,19 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 
 func (q *Queue[T]) reservation(ctx context.Context, j *executor.Job, d time.Duration, part func()) *Reservation[T] {
 	r := &Reservation[T]{Task: q.newTask(j), queue: q, part: part, over: make(chan struct{}), lapsed: make(chan struct{})}
+	var timeout time.Duration
+	if q.engine.env.RemoteWorkers { // their clients extend for as long as a handler runs
+		timeout = cmp.Or(j.OwnLimits().Timeout, callctx.AttemptTimeout(ctx))
+		ctx = callctx.WithAttemptTimeout(ctx, timeout)
+	}
 	r.ctx, r.end = context.WithCancelCause(ctx)
+	if timeout > 0 {
+		q.engine.env.Go(func() {
+			if q.executor.AwaitRemoteTimeout(r.ctx, j, timeout) {
+				r.end(ErrTimeout)
+			}
+		})
+	}
 	r.timer = time.AfterFunc(d, func() { r.end(ErrTimeout); close(r.lapsed) })
 	return r
 }
@@ -163,7 +176,7 @@ func (r *Reservation[T]) wait() executor.Outcome {
 
 // awaitStop keeps the claim of a cancelled task while its owner may still be working, as Handle does
 // until the handler returns. A remote worker learns of an interruption only when it asks, so it keeps
-// an interrupted task too. The API knows what it has promised, and calls Nack when that is over.
+// an interrupted or timed-out task too. The API knows what it has promised, and calls Nack when that is over.
 func (r *Reservation[T]) awaitStop() {
 	env, cause := r.queue.engine.env, context.Cause(r.ctx)
 	var overdue <-chan time.Time
@@ -171,7 +184,7 @@ func (r *Reservation[T]) awaitStop() {
 	switch {
 	case errors.Is(cause, ErrCancelled) && !env.RemoteWorkers:
 		overdue, interrupted = time.After(r.queue.executor.Options.Lease), executor.PoolDone(r.ctx)
-	case errors.Is(cause, ErrCancelled), errors.Is(cause, ErrDraining) && env.RemoteWorkers:
+	case errors.Is(cause, ErrCancelled), env.RemoteWorkers && (errors.Is(cause, ErrDraining) || errors.Is(cause, ErrTimeout)):
 	default:
 		return
 	}

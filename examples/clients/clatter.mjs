@@ -5,13 +5,19 @@ import http from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isGeneratorFunction } from 'node:util/types';
 
 /** @typedef {Record<string, any>} Message A request or an answer, with the JSON names of clatter.proto. */
-/** @typedef {{token?: string, tls?: import('node:tls').SecureContextOptions, ttlMs?: number, log?: Log}} Options */
+/** @typedef {import('node:tls').SecureContextOptions} TLS */
+/** @typedef {{token?: string, tls?: TLS | (() => TLS | Promise<TLS>), ttlMs?: number, log?: Log}} Options */
 /** @typedef {(what: string, error: unknown) => void} Log */
 
 const SILENCE_MS = 15_000; // an agent answers within 10 s, and a watch shows a sign of life every 2 s
 const PATIENCE_MS = 30_000; // for repeats; the cluster remembers a request ID for at least a minute
+const DRAIN_MS = 15_000; // from SIGTERM until running handlers are told to stop
+const EXIT_MS = 5000; // from the end of that drain until the process is terminated
+const MAX_RESULT = 1 << 20; // above the agent's limit, and below the size at which it drops the connection
+const BAD_CERTIFICATE = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA/; // in the code of an error
 const TRANSIENT = ['unknown', 'no-quorum', 'closing', 'timeout', 'caller-limit'];
 const GONE = ['session-expired', 'wrong-node', 'lost'];
 const WITH_ID = ['Put', 'Delete', 'Txn', 'AddCounter', 'Allow', 'SubmitTask', 'Lock', 'Campaign', 'ReserveTask'];
@@ -29,6 +35,20 @@ export class CallError extends Error {
 /** The work must stop. The message is the reason of a lease, or "closing" if close has ended a wait. */
 export class Stopped extends Error {}
 
+/** Thrown by a handler: the task has failed, and is not retried. */
+export class Dead extends Error {}
+
+/** Thrown by a handler: the task is dropped. */
+export class Discard extends Error {}
+
+/** Thrown by a handler: the task runs again after a delay, and this attempt does not count. */
+export class Snooze extends Error {
+  constructor(ms = 0) {
+    super(`snoozed for ${ms} ms`);
+    this.ms = Math.round(Math.min(Math.max(ms, 0), 2 ** 32 - 1)) || 0;
+  }
+}
+
 /** JSON text that is sent unchanged as a payload or a result. */
 export class RawJSON extends String {}
 
@@ -38,7 +58,7 @@ export class Lease {
   #stop = new AbortController();
   /** Aborted as soon as there is a reason to stop. */
   signal = this.#stop.signal;
-  /** Why to stop: "expired", "lost", "revoked" or "closing". */
+  /** Why to stop: "expired", "lost", "revoked", "timeout" or "closing". */
   reason = '';
   _ended = false;
 
@@ -49,6 +69,7 @@ export class Lease {
     this.token = BigInt(grant.token);
     this.#session = session;
     this._deadline = sent + Number(grant.validForMs);
+    this._timeout = performance.now() + Number(grant.timeoutMs ?? Infinity);
   }
 
   /** Whether nobody else can have it at this moment, also if timers are late. Once false, it stays false. */
@@ -59,12 +80,13 @@ export class Lease {
 
   /** Whether there is a reason to stop. A hold that is asked back is still valid. */
   get stopping() {
+    if (performance.now() >= this._timeout) this._stop('timeout');
     return !this.valid || this.signal.aborted;
   }
 
   /** Whether the agent or the client is shutting down. That stops a hold, but a task may finish. */
   get closing() {
-    return this.#session.closing;
+    return this.#session.closing || drain.begun;
   }
 
   /** Waits, but throws Stopped as soon as there is a reason to stop. @param {number} ms */
@@ -91,7 +113,7 @@ export class Lease {
 
   /** @param {string} reason */
   _stop(reason) {
-    this.reason ||= reason;
+    this.reason ||= performance.now() >= this._timeout ? 'timeout' : reason;
     this.#stop.abort(new Stopped(this.reason));
   }
 
@@ -122,6 +144,7 @@ export class Client {
   #transport;
   #ttlMs;
   #closed = new AbortController();
+  _noMoreWork = new AbortController();
   /** @type {Set<Session>} */
   #sessions = new Set();
 
@@ -129,12 +152,13 @@ export class Client {
   constructor(agents, options = {}) {
     this.#transport = new Transport(agents, options);
     this.#ttlMs = options.ttlMs ?? 0; // of sessions; 0 is the agent's default
-    setMaxListeners(0, this.#closed.signal); // each concurrent call adds one
+    setMaxListeners(0, this.#closed.signal, this._noMoreWork.signal); // each concurrent call adds one
   }
 
   /** Ends waits and watches, and tells holders to stop. Running tasks may finish. */
   close() {
     this.#closed.abort();
+    this._noMoreWork.abort();
     for (const session of this.#sessions) session.windDown();
   }
 
@@ -169,6 +193,7 @@ export class Client {
    * @param {string} name @param {(hold: Lease) => T} run @param {Message} options Fields of LockRequest.
    */
   async lock(name, run, options = {}) {
+    refuseGenerator(run);
     const { session, hold } = await this.#acquire('Lock', { name, ...options });
     try {
       const result = await run(hold);
@@ -184,6 +209,7 @@ export class Client {
    * @param {string} name @param {(hold: Lease) => unknown} run @param {string | Uint8Array} value
    */
   async lead(name, run, value = '') {
+    refuseGenerator(run);
     while (!this.#closed.signal.aborted) {
       let held;
       try {
@@ -200,16 +226,24 @@ export class Client {
   }
 
   /**
-   * Handles one task at a time until close. The return value is its result, and an exception fails it.
+   * Handles one task at a time until close or SIGTERM. The return value is its result, and an exception fails it.
    * @param {string} queue @param {(task: Task) => unknown} handler
+   * @param {{timeoutMs?: number}} options The timeout is for tasks without their own.
    */
-  async work(queue, handler) {
-    while (!this.#closed.signal.aborted) {
+  async work(queue, handler, { timeoutMs } = {}) {
+    refuseGenerator(handler);
+    const request = { queue, timeoutMs: timeoutMs ? Math.ceil(timeoutMs) : undefined };
+    await drain.worker(this, () => this.#work(request, handler));
+  }
+
+  /** @param {Message} request @param {(task: Task) => unknown} handler */
+  async #work(request, handler) {
+    while (!this.#closed.signal.aborted && !drain.begun) {
       let session;
       try {
-        session = await this.#open();
-        while (!session.closing && !session.ended) {
-          const task = await session.reserve(queue);
+        session = await this.#open(this._noMoreWork.signal);
+        while (!session.closing && !session.ended && !drain.begun) {
+          const task = await session.reserve(request);
           if (task) await session.finish(task, await attempt(handler, task, this.#transport.log));
         }
       } catch (error) {
@@ -226,13 +260,19 @@ export class Client {
    */
   async *watch(prefix) {
     const known = /** @type {Set<string>} */ (new Set());
-    let afterRevision;
+    let afterRevision, cluster;
     while (!this.#closed.signal.aborted) {
+      let first = true;
       let initial = afterRevision === undefined;
       /** @type {Map<string, Buffer | null>} */
       let changes = new Map(initial ? Array.from(known, (key) => [key, null]) : []);
       try {
         for await (const line of this.#transport.stream('Watch', { prefix, afterRevision }, this.#closed.signal)) {
+          if (first && line.cluster !== cluster) {
+            cluster = line.cluster;
+            if (!initial) throw new CallError("the revision is another cluster's", 'compacted');
+          }
+          first = false;
           if (line.entry) {
             const key = line.entry.key || Buffer.from(line.entry.binaryKey, 'base64').toString('latin1');
             changes.set(key, line.kind === 'DELETE' ? null : Buffer.from(line.entry.value, 'base64'));
@@ -272,8 +312,7 @@ export class Client {
     throw new Stopped('closing');
   }
 
-  async #open() {
-    const { signal } = this.#closed;
+  async #open(signal = this.#closed.signal) {
     const { agent, answer } = await this.#transport.repeat('OpenSession', { ttlMs: this.#ttlMs }, { signal });
     const session = new Session(this.#transport, agent, answer, this.#sessions);
     if (signal.aborted) session.windDown();
@@ -285,7 +324,7 @@ export class Client {
    * @param {unknown} error
    */
   async #recover(error) {
-    if (!failedWith(error, [...TRANSIENT, ...GONE, 'full'])) throw error;
+    if (!failedWith(error, [...TRANSIENT, ...GONE, 'full']) && !outlived(error)) throw error;
     if (!this.#closed.signal.aborted) this.#transport.log('starting again', String(error));
     await pause(100 + 400 * Math.random(), this.#closed.signal);
   }
@@ -339,15 +378,15 @@ class Session {
     return (await this.#adopt(hold)) && !this.closing ? hold : undefined;
   }
 
-  /** @param {string} queue */
-  async reserve(queue) {
+  /** @param {Message} request */
+  async reserve(request) {
     // The wait is short and close lets it end, because a task whose answer is dropped loses an attempt.
     this.#lease = undefined;
     const sent = performance.now();
-    const answer = await this.call('ReserveTask', { ...this.#request, queue, leaseMs: this.#ttlMs, waitMs: 2000 });
+    const answer = await this.call('ReserveTask', { ...this.#request, ...request, leaseMs: this.#ttlMs, waitMs: 2000 });
     if (!answer.task) return undefined;
     const task = new Task(this, answer.task, sent);
-    if (await this.#adopt(task)) return task;
+    if (!task.closing && (await this.#adopt(task))) return task;
     await this.finish(task, { snoozeMs: 0 });
     return undefined;
   }
@@ -359,7 +398,15 @@ class Session {
       await this.call('FinishTask', { reservation: task.id, ...end });
     } catch (error) {
       if (!failedWith(error, ['invalid'])) throw error;
-      await this.call('FinishTask', { reservation: task.id, error: `the agent refused the result: ${error}` });
+      // The agent has refused the result, is too old to discard, or the handler has finished the task.
+      if ('resultJson' in end) {
+        this.#transport.log(`the result of task ${task.taskId} is dropped`, String(error));
+        await this.finish(task, {});
+      } else if ('discard' in end) {
+        await this.finish(task, { dead: end.discard });
+      } else if (!String(error).includes('already finished')) {
+        throw error;
+      }
     }
   }
 
@@ -395,6 +442,7 @@ class Session {
     let sent = renewed;
     while (await pause(sent + this.#intervalMs - performance.now(), this.#done.signal)) {
       sent = performance.now();
+      if (sent >= drain.deadline) this.#lease?._stop('closing');
       try {
         await this.#renew();
         renewed = sent;
@@ -430,10 +478,53 @@ class Session {
   }
 }
 
+/** Postpones the default action of SIGTERM until the workers of this process have finished their tasks. */
+class Drain {
+  deadline = Infinity;
+  /** @type {Client[]} One entry for each worker. */
+  #workers = [];
+  /** @type {Client[]} */
+  #drained = [];
+
+  get begun() {
+    return this.deadline < Infinity;
+  }
+
+  /** @param {Client} client @param {() => Promise<void>} work */
+  async worker(client, work) {
+    if (this.begun) return void (await pause(0)); // a caller's loop must not starve the running tasks
+    if (this.#workers.push(client) === 1) process.prependOnceListener('SIGTERM', this.#begin);
+    try {
+      await work();
+    } finally {
+      this.#workers.splice(this.#workers.indexOf(client), 1);
+      if (this.#workers.length === 0) this.#end();
+    }
+  }
+
+  #begin = () => {
+    if (process.listenerCount('SIGTERM') > 0) return; // the program has its own listener
+    this.deadline = performance.now() + DRAIN_MS;
+    this.#drained = [...this.#workers];
+    for (const client of this.#drained) client._noMoreWork.abort();
+  };
+
+  #end() {
+    process.off('SIGTERM', this.#begin);
+    for (const client of this.#drained) client.close();
+    if (this.begun) setTimeout(() => process.kill(process.pid, 'SIGTERM'), EXIT_MS).unref();
+  }
+}
+
+const drain = new Drain();
+
 /** Sends requests, and knows which agent to try next. It avoids fetch, which ends a wait after 5 minutes. */
 class Transport {
   #agents;
   #options;
+  #tls;
+  #reached = false; // an agent has answered
+  #mismatched = new Set(); // agents with which a certificate was refused
 
   /** @param {string[]} agents @param {Options} options */
   constructor(agents, { token, tls, log = (what, error) => console.warn(`clatter: ${what}:`, error) }) {
@@ -442,7 +533,8 @@ class Transport {
     }
     const headers = { 'Content-Type': 'application/json', ...(token && { Authorization: `Bearer ${token}` }) };
     this.#agents = [...agents]; // the first is tried next
-    this.#options = { ...tls, method: 'POST', headers };
+    this.#options = { method: 'POST', headers };
+    this.#tls = typeof tls === 'function' ? tls : () => tls;
     this.log = log;
   }
 
@@ -456,7 +548,7 @@ class Transport {
     const timeout = method === 'Lock' || method === 'Campaign' ? 0 : SILENCE_MS + (fields.waitMs ?? 0);
     const until = performance.now() + PATIENCE_MS;
     for (let ms = 50, outcome = 'not-applied'; ; ms = Math.min(2 * ms, 1000)) {
-      const agent = only ?? this.#agents[0];
+      const [agent, sent] = [only ?? this.#agents[0], performance.now()];
       try {
         return { agent, answer: await this.send(agent, method, fields, timeout, signal) };
       } catch (error) {
@@ -464,7 +556,8 @@ class Transport {
         if (outcome === 'unknown') error.outcome = outcome; // a later refusal says nothing about an earlier attempt
         outcome = error.outcome;
         const final = (error.reason === 'timeout' && 'waitMs' in fields) || (error.reason === 'closing' && only);
-        if (!TRANSIENT.includes(error.reason) || final || performance.now() > until) throw error;
+        const curable = outlived(error) ? sent < until : TRANSIENT.includes(error.reason) && performance.now() < until;
+        if (!curable || final) throw error;
         if (!(await pause(ms * (0.5 + Math.random() / 2), signal))) throw error;
       }
     }
@@ -512,13 +605,15 @@ class Transport {
    */
   async #post(agent, method, body, timeout, signal) {
     const url = `${agent.replace(/\/$/, '')}/clatter.v1.Clatter/${method}`;
+    const tls = await this.#tls();
     /** @type {http.IncomingMessage} */
     const response = await new Promise((resolve, reject) => {
       const protocol = url.startsWith('https') ? https : http;
-      const request = protocol.request(url, { ...this.#options, timeout, signal }, resolve);
+      const request = protocol.request(url, { ...tls, ...this.#options, timeout, signal }, resolve);
       if (timeout > 0) request.on('timeout', () => request.destroy(new Error(`no answer for ${timeout} ms`)));
       request.on('error', reject).end(body);
     });
+    this.#reached = true;
     if (response.statusCode === 200) return response;
     const answer = await text(response);
     const { 'clatter-reason': reason, 'clatter-outcome': outcome = 'unknown' } = response.headers;
@@ -532,6 +627,13 @@ class Transport {
     if (failedWith(error, ['unknown', 'no-quorum', 'closing']) && this.#agents[0] === agent) {
       this.#agents = [...this.#agents.slice(1), agent];
     }
+    // At the start this is a mistake in the settings. Later it is an outage, which a renewal may end.
+    if (!this.#reached && cause instanceof Error && 'code' in cause && BAD_CERTIFICATE.test(String(cause.code))) {
+      this.#mismatched.add(agent);
+      if (this.#agents.every((url) => this.#mismatched.has(url))) {
+        return new CallError(`${method} at ${agent}: ${cause}`, 'unauthenticated', 'not-applied');
+      }
+    }
     return error;
   }
 }
@@ -541,19 +643,46 @@ class Transport {
  * @param {(task: Task) => unknown} handler @param {Task} task @param {Log} log
  */
 async function attempt(handler, task, log) {
+  let result;
   try {
-    const result = await handler(task);
-    return result === undefined ? {} : { resultJson: encode(result) };
+    result = await handler(task);
   } catch (error) {
-    if (isStop(error) && task.closing) return { snoozeMs: 0 }; // a planned stop uses no attempt
+    const planned = task.reason === 'closing' || (isStop(error) && task.closing && task.reason !== 'timeout');
+    if (planned) return { snoozeMs: 0 }; // a planned stop uses no attempt
+    if (error instanceof Snooze) return { snoozeMs: error.ms };
+    if (error instanceof Dead) return { dead: brief(error.message) };
+    if (error instanceof Discard) return { discard: brief(error.message) };
     log(`task ${task.taskId} has failed`, error);
-    return { error: String(error).slice(0, 1000) };
+    return { error: brief(String(error)) };
   }
+  try {
+    const resultJson = encode(result);
+    if (resultJson === undefined || resultJson.length > MAX_RESULT) throw new TypeError('it is not JSON, or too large');
+    return result === undefined ? {} : { resultJson };
+  } catch (error) {
+    log(`the result of task ${task.taskId} is dropped`, String(error)); // the work is done, and must not be repeated
+    return {};
+  }
+}
+
+/** Shortens a text, and replaces half a surrogate pair, which the agent refuses. @param {string} message */
+function brief(message) {
+  return Buffer.from(message.slice(0, 1000)).toString();
+}
+
+/** Calling a generator function runs none of its code. @param {unknown} run */
+function refuseGenerator(run) {
+  if (isGeneratorFunction(run)) throw new TypeError('the client cannot run a generator: pass a plain or async function');
+}
+
+/** Whether a connection has outlived its certificate. A new one presents the renewed one. @param {unknown} error */
+function outlived(error) {
+  return failedWith(error, ['unauthenticated']) && String(error).includes('the client certificate has expired');
 }
 
 /** @param {Lease} lease */
 async function abortAtDeadline(lease) {
-  while (!lease.stopping) await pause(lease._deadline - performance.now(), lease.signal);
+  while (!lease.stopping) await pause(Math.min(lease._deadline, lease._timeout) - performance.now(), lease.signal);
 }
 
 /** Resolves to false as soon as the signal is aborted. @param {number} ms @param {AbortSignal} [signal] */

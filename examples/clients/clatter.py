@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import inspect
 import json
 import logging
+import math
+import os
 import random
+import re
+import signal
 import socket
 import ssl
 import threading
@@ -18,10 +23,14 @@ from typing import Any
 from urllib.parse import urlsplit
 
 Message = dict[str, Any]  # a request or an answer, with the JSON names of clatter.proto
+TLS = ssl.SSLContext | Callable[[], ssl.SSLContext] | None  # a function is called for each connection
 log = logging.getLogger("clatter")
 
 _SILENCE = 15.0  # an agent answers within 10 s, and a watch shows a sign of life every 2 s
 _PATIENCE = 30.0  # for repeats; the cluster remembers a request ID for at least a minute
+_DRAIN = 15.0  # from SIGTERM until running handlers are told to stop
+_EXIT = 5.0  # from the end of that drain until the process is terminated
+_MAX_RESULT = 1 << 20  # above the agent's limit, and below the size at which it drops the connection
 _TRANSIENT = {"unknown", "no-quorum", "closing", "timeout", "caller-limit"}
 _GONE = {"session-expired", "wrong-node", "lost"}
 _WITH_ID = {"Put", "Delete", "Txn", "AddCounter", "Allow", "SubmitTask", "Lock", "Campaign", "ReserveTask"}
@@ -39,6 +48,22 @@ class Stopped(Exception):
     """The work must stop. The argument is the reason of a lease, or "closing" if close has ended a wait."""
 
 
+class Dead(Exception):
+    """Raised by a handler: the task has failed, and is not retried."""
+
+
+class Discard(Exception):
+    """Raised by a handler: the task is dropped."""
+
+
+class Snooze(Exception):
+    """Raised by a handler: the task runs again after a delay, and this attempt does not count."""
+
+    def __init__(self, seconds: float = 0) -> None:
+        super().__init__(seconds)
+        self.ms = round(min(max(seconds * 1000, 0), 2**32 - 1))
+
+
 class RawJSON(str):
     """JSON text that is sent unchanged as a payload or a result."""
 
@@ -49,9 +74,10 @@ class Lease:
     def __init__(self, session: _Session, grant: Message, sent: float) -> None:
         self.id: str = grant.get("hold") or grant["reservation"]
         self.token = int(grant["token"])  # the fencing token
-        self.reason = ""  # why to stop: "expired", "lost", "revoked" or "closing"
+        self.reason = ""  # why to stop: "expired", "lost", "revoked", "timeout" or "closing"
         self._session = session
         self._deadline: float = sent + grant["validForMs"] / 1000
+        self._timeout = time.monotonic() + float(grant.get("timeoutMs", math.inf)) / 1000
         self._ended = False
         self._stopping = threading.Event()
 
@@ -65,12 +91,14 @@ class Lease:
     @property
     def stopping(self) -> bool:
         """Whether there is a reason to stop. A hold that is asked back is still valid."""
+        if time.monotonic() >= self._timeout:
+            self._stop("timeout")
         return not self.valid or self._stopping.is_set()
 
     @property
     def closing(self) -> bool:
         """Whether the agent or the client is shutting down. That stops a hold, but a task may finish."""
-        return self._session.closing
+        return self._session.closing or _drain.begun
 
     def sleep(self, seconds: float) -> None:
         """Wait, but raise Stopped as soon as there is a reason to stop."""
@@ -78,7 +106,7 @@ class Lease:
         while not self.stopping:
             if time.monotonic() >= until:
                 return
-            self._stopping.wait(min(until, self._deadline) - time.monotonic())
+            self._stopping.wait(min(until, self._deadline, self._timeout) - time.monotonic())
         raise Stopped(self.reason)
 
     def call(self, method: str, **fields: Any) -> Message:
@@ -90,7 +118,7 @@ class Lease:
         self.call("Put", key=key, value=b64encode(value).decode(), guard=self.id)
 
     def _stop(self, reason: str) -> None:
-        self.reason = self.reason or reason
+        self.reason = self.reason or ("timeout" if time.monotonic() >= self._timeout else reason)
         self._stopping.set()
 
     def _end(self, reason: str) -> None:
@@ -115,17 +143,19 @@ class Task(Lease):
 class Client:
     """Calls the first of the agents' URLs, and the next one when that fails. Threads may share it."""
 
-    def __init__(self, *agents: str, token: str = "", tls: ssl.SSLContext | None = None, ttl: float = 0) -> None:
+    def __init__(self, *agents: str, token: str = "", tls: TLS = None, ttl: float = 0) -> None:
         self._transport = _Transport(agents, token, tls)
         self._ttl = ttl  # of sessions, in seconds; 0 is the agent's default
         self._closed = False
         self._sessions: set[_Session] = set()
+        _drain.install()
 
     def close(self) -> None:
         """End waits and watches, and tell holders to stop. Running tasks may finish."""
         self._closed = True
         for session in self._sessions.copy():
-            session.wind_down()
+            if not session.inherited:
+                session.wind_down()
 
     def call(self, method: str, **fields: Any) -> Message:
         """Make a call that needs no session. It is repeated for up to 30 s, and takes effect once."""
@@ -150,35 +180,50 @@ class Client:
 
     def lead(self, name: str, run: Callable[[Lease], object], value: bytes = b"") -> None:
         """Call run for each leadership, until close or until it ends without a reason to stop."""
+        _require_plain(run)
         request = {"name": name, "value": b64encode(value).decode()}
         while not self._closed:
             hold = None
             with ExitStack() as stack:
                 try:
                     hold = stack.enter_context(self._hold("Campaign", request))
-                    run(hold)
-                    if not hold.stopping:
+                    _require_plain_result(run(hold))
+                    if not hold.stopping or hold._session.inherited:
                         return
                 except (Stopped, Error):
-                    if not (hold.stopping if hold else self._closed):
+                    if not (hold.stopping and not hold._session.inherited if hold else self._closed):
                         raise
 
-    def work(self, queue: str, handler: Callable[[Task], object]) -> None:
-        """Handle one task at a time until close. The return value is its result, and an exception fails it."""
-        while not self._closed:
-            with _retrying(), closing(_Session(self)) as session:
-                while not (session.closing or session.ended):
-                    if task := session.reserve(queue):
-                        session.finish(task, _attempt(handler, task))
+    def work(self, queue: str, handler: Callable[[Task], object], timeout: float = 0) -> None:
+        """Handle one task at a time, until close or SIGTERM. timeout is in seconds, for tasks without their own.
+
+        The handler's return value is the task's result, and an exception fails the attempt.
+        """
+        _require_plain(handler)
+        request: Message = {"queue": queue}
+        if timeout:
+            request["timeoutMs"] = math.ceil(timeout * 1000)
+        with _drain.worker(self):
+            while not (self._closed or _drain.begun):
+                with _retrying(), closing(_Session(self)) as session:
+                    while not (session.closing or session.ended or _drain.begun):
+                        if task := session.reserve(request):
+                            session.finish(task, _attempt(handler, task))
 
     def watch(self, prefix: str) -> Iterator[dict[str, bytes | None]]:
         """Yield the keys with a prefix, and then each transaction's changes. A deleted key is None."""
         request: Message = {"prefix": prefix}
         known: set[str] = set()
+        cluster = None
         while not self._closed:
             initial = "afterRevision" not in request
             changes: dict[str, bytes | None] = dict.fromkeys(known) if initial else {}
-            for line in self._watch_once(request):
+            for i, line in enumerate(self._watch_once(request)):
+                if i == 0 and line.get("cluster") != cluster:
+                    cluster = line.get("cluster")
+                    if not initial:  # the revision is another cluster's
+                        del request["afterRevision"]
+                        break
                 if entry := line.get("entry"):
                     key = entry["key"] or b64decode(entry["binaryKey"]).decode(errors="surrogateescape")
                     changes[key] = None if line["kind"] == "DELETE" else b64decode(entry["value"])
@@ -225,7 +270,10 @@ class _Session:
     def __init__(self, client: Client) -> None:
         self._client, self._transport = client, client._transport
         request = {"ttlMs": round(client._ttl * 1000)}
-        self.agent, answer = self._transport.repeat("OpenSession", request, give_up=lambda _: client._closed)
+        self.agent, answer = self._transport.repeat(
+            "OpenSession", request, give_up=lambda _: client._closed or _drain.begun
+        )
+        self._pid = os.getpid()
         self._request = {"session": answer["session"]}
         self._ttl_ms: int = answer["ttlMs"]
         self._interval = min(self._ttl_ms / 5000, 2)  # renewals also bring the reasons to stop
@@ -237,6 +285,11 @@ class _Session:
         if client._closed:
             self.wind_down()
         threading.Thread(target=self._keep_alive, name="clatter renewals", daemon=True).start()
+
+    @property
+    def inherited(self) -> bool:
+        """Whether this is a forked child, which must leave the session to its parent."""
+        return os.getpid() != self._pid
 
     def call(self, method: str, fields: Message) -> Message:
         try:
@@ -252,24 +305,33 @@ class _Session:
         hold = Lease(self, self.call(method, self._request | request), sent)
         return hold if self._adopt(hold) and not self.closing else None
 
-    def reserve(self, queue: str) -> Task | None:
+    def reserve(self, request: Message) -> Task | None:
         # The wait is short and never interrupted, because a task whose answer is dropped loses an attempt.
         self._lease, sent = None, time.monotonic()
-        answer = self.call("ReserveTask", self._request | {"queue": queue, "leaseMs": self._ttl_ms, "waitMs": 2000})
+        answer = self.call("ReserveTask", self._request | request | {"leaseMs": self._ttl_ms, "waitMs": 2000})
         task = Task(self, answer["task"], sent) if "task" in answer else None
-        if task and not self._adopt(task):
+        if task and (task.closing or not self._adopt(task)):
             self.finish(task, {"snoozeMs": 0})
             return None
         return task
 
     def finish(self, task: Task, end: Message) -> None:
+        if self.inherited:  # or the child would go on as a second worker
+            raise SystemExit(1 if "error" in end else 0)
         task._end("lost")
         try:
             self.call("FinishTask", {"reservation": task.id, **end})
         except Error as error:
             if error.reason != "invalid":
                 raise
-            self.call("FinishTask", {"reservation": task.id, "error": f"the agent refused the result: {error}"})
+            # The agent has refused the result, is too old to discard, or the handler has finished the task.
+            if "resultJson" in end:
+                log.error("the result of task %s is dropped: %s", task.task_id, error)
+                self.finish(task, {})
+            elif "discard" in end:
+                self.finish(task, {"dead": end["discard"]})
+            elif "already finished" not in str(error):
+                raise
 
     def wind_down(self) -> None:
         self.closing = True
@@ -283,6 +345,8 @@ class _Session:
                 waiting.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
+        if self.inherited:
+            return
         self._end()
         self._client._sessions.discard(self)
         with suppress(Error):  # the session then expires
@@ -306,6 +370,8 @@ class _Session:
         renewed = sent = time.monotonic()
         while not self._done.wait(sent + self._interval - time.monotonic()):
             sent = time.monotonic()
+            if sent >= _drain.deadline and (lease := self._lease):
+                lease._stop("closing")
             try:
                 self._renew()
                 renewed = sent
@@ -339,14 +405,70 @@ class _Session:
             return dict(json.load(response))
 
 
+class _Drain:
+    """Postpones the default action of SIGTERM until the workers of this process have finished their tasks."""
+
+    def __init__(self) -> None:
+        self.deadline = math.inf
+        self._workers: dict[object, Client] = {}
+        self._drained: list[Client] = []
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(after_in_child=self._forget_parent)
+
+    @property
+    def begun(self) -> bool:
+        return self.deadline < math.inf
+
+    def install(self) -> None:
+        if signal.getsignal(signal.SIGTERM) == signal.SIG_DFL and not self.begun:
+            with suppress(ValueError):  # only the main thread can set a handler
+                signal.signal(signal.SIGTERM, self._begin)
+
+    @contextmanager
+    def worker(self, client: Client) -> Iterator[None]:
+        self.install()
+        key = object()
+        self._workers[key] = client
+        try:
+            yield
+        finally:
+            self._workers.pop(key, None)
+            if not self._workers and (clients := self._drained):
+                self._drained = []
+                for each in clients:
+                    each.close()
+                timer = threading.Timer(_EXIT, os.kill, (os.getpid(), signal.SIGTERM))
+                timer.daemon = True
+                timer.start()
+
+    def _begin(self, *_: object) -> None:
+        if signal.getsignal(signal.SIGTERM) != self._begin:  # the program's own handler has called the previous one
+            return
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        self._drained = list(self._workers.values())
+        if not self._workers:
+            os.kill(os.getpid(), signal.SIGTERM)
+        self.deadline = time.monotonic() + _DRAIN
+
+    def _forget_parent(self) -> None:
+        self.deadline, self._workers, self._drained = math.inf, {}, []
+        if signal.getsignal(signal.SIGTERM) == self._begin:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+_drain = _Drain()
+
+
 class _Transport:
     """Sends each request on a connection of its own, and knows which agent to try next."""
 
-    def __init__(self, agents: tuple[str, ...], token: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, agents: tuple[str, ...], token: str, tls: TLS) -> None:
         if not agents or any(urlsplit(url).scheme not in ("http", "https") for url in agents):
             raise ValueError("give at least one agent, as http://HOST:PORT or https://HOST:PORT")
         self.agent, self._agents, self._tls = agents[0], list(dict.fromkeys(agents)), tls
         self._headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
+        self._reached = False  # an agent has answered
+        self._mismatched: set[str] = set()  # agents with which a certificate was refused
 
     def repeat(
         self,
@@ -361,7 +483,7 @@ class _Transport:
         waiter = session if method in ("Lock", "Campaign") else None
         until, pause, outcome = time.monotonic() + _PATIENCE, 0.05, "not-applied"
         while True:
-            agent = session.agent if session else self.agent
+            agent, sent = session.agent if session else self.agent, time.monotonic()
             try:
                 with self.post(agent, method, fields, _SILENCE + fields.get("waitMs", 0) / 1000, waiter) as response:
                     return agent, json.load(response)
@@ -370,7 +492,8 @@ class _Transport:
                     error.outcome = outcome
                 outcome = error.outcome
                 waited = (error.reason == "timeout" and "waitMs" in fields) or (waiter and waiter.closing)
-                if error.reason not in _TRANSIENT or waited or give_up(error) or time.monotonic() > until:
+                curable = sent < until if _outlived(error) else error.reason in _TRANSIENT and time.monotonic() < until
+                if not curable or waited or give_up(error):
                     raise
             time.sleep(random.uniform(pause / 2, pause))
             pause = min(2 * pause, 1)
@@ -382,20 +505,27 @@ class _Transport:
         """Send a request once. A waiter has no timeout: its renewals show whether the agent lives."""
         url, body = urlsplit(agent), json.dumps(fields)
         connection = HTTPConnection(url.netloc, timeout=timeout)
-        if url.scheme == "https":
-            connection = HTTPSConnection(url.netloc, timeout=timeout, context=self._tls)
         try:
+            if url.scheme == "https":
+                context = _require_plain_result(self._tls()) if callable(self._tls) else self._tls
+                connection = HTTPSConnection(url.netloc, timeout=timeout, context=context)
             connection.request("POST", f"{url.path.rstrip('/')}/clatter.v1.Clatter/{method}", body, self._headers)
             if waiter:
                 connection.sock.settimeout(None)
                 waiter.waiting = connection.sock
                 waiter.interrupt()
             with connection.getresponse() as response:
+                self._reached = True
                 if response.status != 200:
                     raise _refusal(response)
                 yield response
         except (OSError, HTTPException, json.JSONDecodeError) as error:
             self._avoid(agent)
+            # At the start this is a mistake in the settings. Later it is an outage, which a renewal may end.
+            if not self._reached and re.search("CERTIFICATE_VERIFY|ALERT_.*(CERTIFICATE|UNKNOWN_CA)", str(error)):
+                self._mismatched.add(agent)
+                if len(self._mismatched) == len(self._agents):
+                    raise Error(f"{method} at {agent}: {error!r}", "unauthenticated", "not-applied") from error
             raise Error(f"{method} at {agent}: {error!r}", "unknown") from error
         except Error as error:
             if error.reason in ("unknown", "no-quorum", "closing"):
@@ -417,13 +547,18 @@ def _refusal(response: HTTPResponse) -> Error:
     return Error(message, reason, response.getheader("Clatter-Outcome", "unknown"))
 
 
+def _outlived(error: Error) -> bool:
+    """Whether a connection has outlived its certificate. A new one presents the renewed certificate."""
+    return error.reason == "unauthenticated" and "the client certificate has expired" in str(error)
+
+
 @contextmanager
 def _retrying(quiet: str = "") -> Iterator[None]:
     """Swallow the errors that a new session or connection may cure, or room in a full cluster."""
     try:
         yield
     except Error as error:
-        if error.reason not in _TRANSIENT | _GONE | {"full"}:
+        if error.reason not in _TRANSIENT | _GONE | {"full"} and not _outlived(error):
             raise
         if error.reason != quiet:
             log.warning("starting again after: %s", error)
@@ -434,12 +569,51 @@ def _attempt(handler: Callable[[Task], object], task: Task) -> Message:
     """Run the handler, and return the field of FinishTaskRequest that ends the attempt."""
     try:
         result = handler(task)
-        return {} if result is None else {"resultJson": _encode(result)}
-    except Exception as error:
-        if isinstance(error, Stopped) and task.closing:  # a planned stop uses no attempt
-            return {"snoozeMs": 0}
-        log.exception("task %s has failed", task.task_id)
-        return {"error": repr(error)[:1000]}
+    except Exception as error:  # noqa: BLE001 - _failure logs it
+        return _failure(task, error)
+    try:
+        _require_plain_result(result)
+    except TypeError:
+        with suppress(Error):
+            task._session.finish(task, {"snoozeMs": 0})
+        raise
+    try:
+        if len(text := _encode(result)) > _MAX_RESULT:
+            raise ValueError("it is too large")
+        return {} if result is None else {"resultJson": text}
+    except Exception:  # the work is done, and must not be repeated
+        log.exception("the result of task %s is dropped", task.task_id)
+        return {}
+
+
+def _failure(task: Task, error: Exception) -> Message:
+    if task.reason == "closing" or (isinstance(error, Stopped) and task.closing and task.reason != "timeout"):
+        return {"snoozeMs": 0}  # a planned stop uses no attempt
+    if isinstance(error, Snooze):
+        return {"snoozeMs": error.ms}
+    if isinstance(error, Dead | Discard):
+        return {"dead" if isinstance(error, Dead) else "discard": _brief(str(error))}
+    log.error("task %s has failed", task.task_id, exc_info=error)
+    return {"error": _brief(repr(error))}
+
+
+def _brief(text: str) -> str:
+    return text[:1000].encode(errors="replace").decode()
+
+
+_NOT_PLAIN = "the client cannot run an async or generator function: pass a plain one, which may call asyncio.run"
+
+
+def _require_plain(run: object) -> None:
+    if inspect.iscoroutinefunction(run) or inspect.isasyncgenfunction(run) or inspect.isgeneratorfunction(run):
+        raise TypeError(_NOT_PLAIN)
+
+
+def _require_plain_result(result: Any) -> Any:
+    """Refuse an async function that was hidden behind a lambda or a decorator."""
+    if inspect.iscoroutine(result) or inspect.isasyncgen(result):
+        raise TypeError(_NOT_PLAIN)
+    return result
 
 
 def _encode(value: object) -> str:

@@ -8,4 +8,5 @@
 //     cluster how long ago that was, so that a wait for a session or a quorum does not move them.
 //   - That the consumer of a watch never changes the bytes of its events. A local replica then shares
 //     them between watches instead of copying them for each.
+//   - The timeout of a remote worker's attempt, which only the queue reads.
 package callctx

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
 	"github.com/clatter-go/clatter/workqueue"
@@ -19,6 +20,7 @@ const defaultLease = time.Minute
 type reservation struct {
 	task    *workqueue.Reservation[payload]
 	lease   time.Duration
+	began   time.Time
 	watch   sync.Once
 	decided chan struct{} // closed when settle is set
 
@@ -82,7 +84,7 @@ func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTas
 	t := r.task
 	return &pb.ReserveTaskResponse{Task: &pb.Task{
 		Reservation: id, Id: string(t.ID), PayloadJson: t.Payload.json(), Attempt: uint32(t.Attempt), Token: uint64(t.Claim),
-		OrderKey: t.OrderKey, ValidForMs: c.validFor(until),
+		OrderKey: t.OrderKey, ValidForMs: c.validFor(until), TimeoutMs: r.untilTimeout(),
 	}}, err
 }
 
@@ -96,12 +98,22 @@ func (s *callerSession) reserve(ctx context.Context, req *pb.ReserveTaskRequest)
 	defer context.AfterFunc(s.ctx, cancel)()
 	defer context.AfterFunc(s.cluster.Context(), cancel)()
 	r := &reservation{lease: cmp.Or(fromMillis(req.LeaseMs), defaultLease), decided: make(chan struct{})}
-	r.task, err = q.Reserve(ctx, r.lease)
+	r.task, err = q.Reserve(callctx.WithAttemptTimeout(ctx, fromMillis(req.TimeoutMs)), r.lease)
+	r.began = time.Now()
 	return r, err
 }
 
+// untilTimeout returns the milliseconds that the attempt has left, or nil if it has no timeout.
+func (r *reservation) untilTimeout() *uint64 {
+	timeout := callctx.AttemptTimeout(r.task.Context())
+	if timeout == 0 {
+		return nil
+	}
+	return new(uint64(max(timeout-time.Since(r.began), 0).Milliseconds()))
+}
+
 // retireWhenOver replaces the reservation and its payload with the answer to a later FinishTask. Unless the
-// caller finishes it, a cancelled task stays claimed until its promise has run out, and one that Leave
+// caller finishes it, a cancelled or timed-out task stays claimed until its promise has run out, and one that Leave
 // has interrupted until its lease or its session ends.
 func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id string) {
 	select {
@@ -199,6 +211,8 @@ func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest, asText bool)
 		failure = errors.New(end.Error)
 	case *pb.FinishTaskRequest_Dead:
 		failure = workqueue.Dead(errors.New(end.Dead))
+	case *pb.FinishTaskRequest_Discard:
+		failure = workqueue.Discard(errors.New(end.Discard))
 	case *pb.FinishTaskRequest_SnoozeMs:
 		failure = workqueue.Snooze(fromMillis(end.SnoozeMs))
 	case *pb.FinishTaskRequest_Result, *pb.FinishTaskRequest_ResultJson:

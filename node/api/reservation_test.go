@@ -164,3 +164,37 @@ func TestAQueueKeepsItsLimitsWhenTheLastGoProgramStops(t *testing.T) {
 		require.Equal(t, before.Settings, after.Settings)
 	})
 }
+
+func TestATimeoutEndsAnAttemptButKeepsWhatWasPromised(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		const reserve, same = `{"session":%q,"queue":"q","leaseMs":10000,"timeoutMs":1000}`, `{"reservation":%q}`
+		s := c.ok("OpenSession", `{"ttlMs":60000}`).get("session")
+		own := c.ok("SubmitTask", `{"queue":"q","payload":1,"orderKey":"k","maxAttempts":1,"timeoutMs":3000}`).get("id")
+		plain := c.ok("SubmitTask", `{"queue":"q","payload":1,"orderKey":"k"}`).get("id")
+		hung := c.ok("ReserveTask", reserve, s)
+		require.Equal(t, "3000", hung.get("task.timeoutMs"))
+		time.Sleep(2 * time.Second)
+		promise := c.ok("ExtendTask", same, hung.get("task.reservation")).promise()
+		time.Sleep(2 * time.Second)
+		c.fails("lost", "ExtendTask", same, hung.get("task.reservation"))
+
+		late := c.ok("ReserveTask", reserve, s).get("task.reservation")
+		require.WithinRange(t, time.Now(), promise, promise.Add(3*time.Second))
+		require.Contains(t, c.ok("WaitTask", `{"queue":"q","id":%q}`, own).get("error"), workqueue.ErrTimeout.Error())
+		time.Sleep(2 * time.Second)
+		c.fails("lost", "ExtendTask", same, late)
+		c.ok("FinishTask", same, late)
+		require.Equal(t, "done", c.ok("WaitTask", `{"queue":"q","id":%q}`, plain).get("state"))
+	})
+}
+
+func TestAHungWorkerKeepsTheOnlySlotOfItsQueue(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		submitInt(t, openInts(t, n, workqueue.Config{Concurrency: 1}), workqueue.Timeout(time.Second))
+		_, task := c.reserveWithTTL(10 * time.Second)
+		for range 6 {
+			time.Sleep(5 * time.Second)
+			c.ok("ExtendTask", `{"reservation":%q}`, task.get("task.reservation"))
+		}
+	})
+}

@@ -191,3 +191,18 @@ func TestACallerReplacesOnlyItsOwnInstanceOfAnEndedSession(t *testing.T) {
 		require.Equal(t, []string{"127.0.0.1:2", ""}, []string{list.get("instances.0.addr"), list.get("instances.1")})
 	})
 }
+
+func TestAWatchNamesItsCluster(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		clusterOf := func(c client, request string) string {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			r := c.send(ctx, "Watch", request)
+			r.Body.Truncate(strings.Index(r.Body.String(), "\n"))
+			return r.get("cluster")
+		}
+		other := mount(t, nodetest.Single(t), api.Config{})
+		require.Equal(t, clusterOf(c, ""), clusterOf(c, `{"afterRevision":"1"}`))
+		require.NotEqual(t, clusterOf(c, ""), clusterOf(other, ""))
+	})
+}

@@ -45,6 +45,9 @@ func taskOptions(req *pb.SubmitTaskRequest) []workqueue.TaskOption {
 	if req.MaxAttempts != 0 {
 		opts = append(opts, workqueue.MaxAttempts(int(req.MaxAttempts)))
 	}
+	if req.TimeoutMs != 0 {
+		opts = append(opts, workqueue.Timeout(fromMillis(req.TimeoutMs)))
+	}
 	if req.OrderKey != nil {
 		opts = append(opts, workqueue.OrderKey(*req.OrderKey))
 	}

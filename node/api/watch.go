@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"iter"
 	"sync"
@@ -25,6 +26,7 @@ func (h *Handler) watch(ctx context.Context, c *caller, req *pb.WatchRequest, se
 			return invalid("give either a prefix or a key that is not empty")
 		}
 	}
+	send = h.withClusterID(send)
 	return h.wait(ctx, c, readingPrefix(prefix), 0, func(ctx context.Context) (err error) {
 		b := &backlog{watch: watch, prefix: prefix, rev: kv.Rev(req.GetAfterRevision()), share: h.quotas.budgets.changes.shareOf(c)}
 		if b.skipSynced = req.AfterRevision == nil; b.skipSynced {
@@ -34,6 +36,22 @@ func (h *Handler) watch(ctx context.Context, c *caller, req *pb.WatchRequest, se
 		}
 		return b.forward(ctx, send)
 	})
+}
+
+// withClusterID names the cluster in the first message. A node that has not announced its cluster
+// yet sends an ID that equals no other, which at worst makes the caller read the keys again.
+func (h *Handler) withClusterID(send func(*pb.Change) error) func(*pb.Change) error {
+	var first sync.Once
+	return func(c *pb.Change) error {
+		first.Do(func() {
+			if note := h.host.Note.Load(); note != nil && note.Cluster != 0 {
+				c.Cluster = new(fmt.Sprintf("%016x", note.Cluster))
+			} else {
+				c.Cluster = new(rand.Text())
+			}
+		})
+		return send(c)
+	}
 }
 
 // snapshot is the keys of a prefix at one revision.

@@ -1500,7 +1500,10 @@ type Change struct {
 	// The last change of its transaction.
 	Last bool `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
 	// The key's session or TTL has ended.
-	Expired       bool `protobuf:"varint,5,opt,name=expired,proto3" json:"expired,omitempty"`
+	Expired bool `protobuf:"varint,5,opt,name=expired,proto3" json:"expired,omitempty"`
+	// Set in the first message of a stream. Revisions belong to one cluster, so if this differs from the
+	// stream that after_revision came from, discard what you have and watch again without after_revision.
+	Cluster       *string `protobuf:"bytes,6,opt,name=cluster,proto3,oneof" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1568,6 +1571,13 @@ func (x *Change) GetExpired() bool {
 		return x.Expired
 	}
 	return false
+}
+
+func (x *Change) GetCluster() string {
+	if x != nil && x.Cluster != nil {
+		return *x.Cluster
+	}
+	return ""
 }
 
 type AddCounterRequest struct {
@@ -1857,8 +1867,10 @@ type SubmitTaskRequest struct {
 	// No task is added while an unfinished one has this key.
 	UniqueKey *string `protobuf:"bytes,8,opt,name=unique_key,json=uniqueKey,proto3,oneof" json:"unique_key,omitempty"`
 	// Tasks take turns with those of other keys.
-	FairKey       *string `protobuf:"bytes,9,opt,name=fair_key,json=fairKey,proto3,oneof" json:"fair_key,omitempty"`
-	RequestId     string  `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	FairKey   *string `protobuf:"bytes,9,opt,name=fair_key,json=fairKey,proto3,oneof" json:"fair_key,omitempty"`
+	RequestId string  `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Limits each attempt, and overrides the worker's timeout. The default is the worker's.
+	TimeoutMs     uint64 `protobuf:"varint,11,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1972,6 +1984,13 @@ func (x *SubmitTaskRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *SubmitTaskRequest) GetTimeoutMs() uint64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 type isSubmitTaskRequest_Body interface {
@@ -2183,8 +2202,10 @@ type ReserveTaskRequest struct {
 	// The attempt fails after this time, unless it is extended. The default is one minute.
 	LeaseMs uint32 `protobuf:"varint,3,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
 	// Raised to at least 1000.
-	WaitMs        *uint32 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
-	RequestId     string  `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	WaitMs    *uint32 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
+	RequestId string  `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Limits the attempt, unless the task has a timeout of its own. The default is no limit.
+	TimeoutMs     uint64 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2254,6 +2275,13 @@ func (x *ReserveTaskRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ReserveTaskRequest) GetTimeoutMs() uint64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
 type ReserveTaskResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Not set if none came within wait_ms.
@@ -2310,7 +2338,9 @@ type Task struct {
 	Token    uint64 `protobuf:"varint,5,opt,name=token,proto3" json:"token,omitempty"`
 	OrderKey string `protobuf:"bytes,6,opt,name=order_key,json=orderKey,proto3" json:"order_key,omitempty"`
 	// Limited by both the lease and the session.
-	ValidForMs    uint32 `protobuf:"varint,7,opt,name=valid_for_ms,json=validForMs,proto3" json:"valid_for_ms,omitempty"`
+	ValidForMs uint32 `protobuf:"varint,7,opt,name=valid_for_ms,json=validForMs,proto3" json:"valid_for_ms,omitempty"`
+	// Set if the attempt has a timeout. Stop and call FinishTask this long after the answer has arrived.
+	TimeoutMs     *uint64 `protobuf:"varint,8,opt,name=timeout_ms,json=timeoutMs,proto3,oneof" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2390,6 +2420,13 @@ func (x *Task) GetOrderKey() string {
 func (x *Task) GetValidForMs() uint32 {
 	if x != nil {
 		return x.ValidForMs
+	}
+	return 0
+}
+
+func (x *Task) GetTimeoutMs() uint64 {
+	if x != nil && x.TimeoutMs != nil {
+		return *x.TimeoutMs
 	}
 	return 0
 }
@@ -2503,6 +2540,7 @@ type FinishTaskRequest struct {
 	//	*FinishTaskRequest_Error
 	//	*FinishTaskRequest_Dead
 	//	*FinishTaskRequest_SnoozeMs
+	//	*FinishTaskRequest_Discard
 	End           isFinishTaskRequest_End `protobuf_oneof:"end"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2597,6 +2635,15 @@ func (x *FinishTaskRequest) GetSnoozeMs() uint32 {
 	return 0
 }
 
+func (x *FinishTaskRequest) GetDiscard() string {
+	if x != nil {
+		if x, ok := x.End.(*FinishTaskRequest_Discard); ok {
+			return x.Discard
+		}
+	}
+	return ""
+}
+
 type isFinishTaskRequest_End interface {
 	isFinishTaskRequest_End()
 }
@@ -2624,6 +2671,11 @@ type FinishTaskRequest_SnoozeMs struct {
 	SnoozeMs uint32 `protobuf:"varint,6,opt,name=snooze_ms,json=snoozeMs,proto3,oneof"`
 }
 
+type FinishTaskRequest_Discard struct {
+	// The task is dropped for this reason. It is neither retried nor kept as dead.
+	Discard string `protobuf:"bytes,7,opt,name=discard,proto3,oneof"`
+}
+
 func (*FinishTaskRequest_Result) isFinishTaskRequest_End() {}
 
 func (*FinishTaskRequest_ResultJson) isFinishTaskRequest_End() {}
@@ -2633,6 +2685,8 @@ func (*FinishTaskRequest_Error) isFinishTaskRequest_End() {}
 func (*FinishTaskRequest_Dead) isFinishTaskRequest_End() {}
 
 func (*FinishTaskRequest_SnoozeMs) isFinishTaskRequest_End() {}
+
+func (*FinishTaskRequest_Discard) isFinishTaskRequest_End() {}
 
 type RegisterServiceRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -3424,13 +3478,14 @@ const file_clatter_proto_rawDesc = "" +
 	"\x0eafter_revision\x18\x02 \x01(\x04B\x020\x01H\x00R\rafterRevision\x88\x01\x01\x12\x15\n" +
 	"\x03key\x18\x03 \x01(\tH\x01R\x03key\x88\x01\x01B\x11\n" +
 	"\x0f_after_revisionB\x06\n" +
-	"\x04_key\"\xf5\x01\n" +
+	"\x04_key\"\xa0\x02\n" +
 	"\x06Change\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.clatter.v1.Change.KindR\x04kind\x12'\n" +
 	"\x05entry\x18\x02 \x01(\v2\x11.clatter.v1.EntryR\x05entry\x12\x1e\n" +
 	"\brevision\x18\x03 \x01(\x04B\x020\x01R\brevision\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x18\n" +
-	"\aexpired\x18\x05 \x01(\bR\aexpired\"G\n" +
+	"\aexpired\x18\x05 \x01(\bR\aexpired\x12\x1d\n" +
+	"\acluster\x18\x06 \x01(\tH\x00R\acluster\x88\x01\x01\"G\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04INIT\x10\x01\x12\n" +
@@ -3438,7 +3493,9 @@ const file_clatter_proto_rawDesc = "" +
 	"\x06SYNCED\x10\x02\x12\a\n" +
 	"\x03PUT\x10\x03\x12\n" +
 	"\n" +
-	"\x06DELETE\x10\x04\"`\n" +
+	"\x06DELETE\x10\x04B\n" +
+	"\n" +
+	"\b_cluster\"`\n" +
 	"\x11AddCounterRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\x05delta\x18\x02 \x01(\x03B\x020\x01R\x05delta\x12\x1d\n" +
@@ -3459,7 +3516,7 @@ const file_clatter_proto_rawDesc = "" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\rR\tremaining\x12$\n" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rR\fretryAfterMs\x12$\n" +
-	"\x0ereset_after_ms\x18\x04 \x01(\x04R\fresetAfterMs\"\x93\x03\n" +
+	"\x0ereset_after_ms\x18\x04 \x01(\x04R\fresetAfterMs\"\xb2\x03\n" +
 	"\x11SubmitTaskRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x122\n" +
 	"\apayload\x18\x02 \x01(\v2\x16.google.protobuf.ValueH\x00R\apayload\x12#\n" +
@@ -3473,7 +3530,9 @@ const file_clatter_proto_rawDesc = "" +
 	"\bfair_key\x18\t \x01(\tH\x03R\afairKey\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\n" +
-	" \x01(\tR\trequestIdB\x06\n" +
+	" \x01(\tR\trequestId\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\v \x01(\x04R\ttimeoutMsB\x06\n" +
 	"\x04bodyB\f\n" +
 	"\n" +
 	"_order_keyB\r\n" +
@@ -3494,18 +3553,20 @@ const file_clatter_proto_rawDesc = "" +
 	"\vresult_json\x18\x02 \x01(\tR\n" +
 	"resultJson\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1a\n" +
-	"\battempts\x18\x04 \x01(\rR\battempts\"\xa8\x01\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\"\xc7\x01\n" +
 	"\x12ReserveTaskRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_ms\x18\x03 \x01(\rR\aleaseMs\x12\x1c\n" +
 	"\await_ms\x18\x04 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tR\trequestIdB\n" +
+	"request_id\x18\x05 \x01(\tR\trequestId\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x06 \x01(\x04R\ttimeoutMsB\n" +
 	"\n" +
 	"\b_wait_ms\";\n" +
 	"\x13ReserveTaskResponse\x12$\n" +
-	"\x04task\x18\x01 \x01(\v2\x10.clatter.v1.TaskR\x04task\"\xce\x01\n" +
+	"\x04task\x18\x01 \x01(\v2\x10.clatter.v1.TaskR\x04task\"\x81\x02\n" +
 	"\x04Task\x12 \n" +
 	"\vreservation\x18\x01 \x01(\tR\vreservation\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
@@ -3514,13 +3575,16 @@ const file_clatter_proto_rawDesc = "" +
 	"\x05token\x18\x05 \x01(\x04B\x020\x01R\x05token\x12\x1b\n" +
 	"\torder_key\x18\x06 \x01(\tR\borderKey\x12 \n" +
 	"\fvalid_for_ms\x18\a \x01(\rR\n" +
-	"validForMs\"P\n" +
+	"validForMs\x12\"\n" +
+	"\n" +
+	"timeout_ms\x18\b \x01(\x04H\x00R\ttimeoutMs\x88\x01\x01B\r\n" +
+	"\v_timeout_ms\"P\n" +
 	"\x11ExtendTaskRequest\x12 \n" +
 	"\vreservation\x18\x01 \x01(\tR\vreservation\x12\x19\n" +
 	"\blease_ms\x18\x02 \x01(\rR\aleaseMs\"6\n" +
 	"\x12ExtendTaskResponse\x12 \n" +
 	"\fvalid_for_ms\x18\x01 \x01(\rR\n" +
-	"validForMs\"\xde\x01\n" +
+	"validForMs\"\xfa\x01\n" +
 	"\x11FinishTaskRequest\x12 \n" +
 	"\vreservation\x18\x01 \x01(\tR\vreservation\x120\n" +
 	"\x06result\x18\x02 \x01(\v2\x16.google.protobuf.ValueH\x00R\x06result\x12!\n" +
@@ -3528,7 +3592,8 @@ const file_clatter_proto_rawDesc = "" +
 	"resultJson\x12\x16\n" +
 	"\x05error\x18\x04 \x01(\tH\x00R\x05error\x12\x14\n" +
 	"\x04dead\x18\x05 \x01(\tH\x00R\x04dead\x12\x1d\n" +
-	"\tsnooze_ms\x18\x06 \x01(\rH\x00R\bsnoozeMsB\x05\n" +
+	"\tsnooze_ms\x18\x06 \x01(\rH\x00R\bsnoozeMs\x12\x1a\n" +
+	"\adiscard\x18\a \x01(\tH\x00R\adiscardB\x05\n" +
 	"\x03end\"\xd9\x03\n" +
 	"\x16RegisterServiceRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
@@ -3775,18 +3840,21 @@ func file_clatter_proto_init() {
 	file_clatter_proto_msgTypes[17].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[19].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[22].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[23].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[28].OneofWrappers = []any{
 		(*SubmitTaskRequest_Payload)(nil),
 		(*SubmitTaskRequest_PayloadJson)(nil),
 	}
 	file_clatter_proto_msgTypes[30].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[32].OneofWrappers = []any{}
+	file_clatter_proto_msgTypes[34].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[37].OneofWrappers = []any{
 		(*FinishTaskRequest_Result)(nil),
 		(*FinishTaskRequest_ResultJson)(nil),
 		(*FinishTaskRequest_Error)(nil),
 		(*FinishTaskRequest_Dead)(nil),
 		(*FinishTaskRequest_SnoozeMs)(nil),
+		(*FinishTaskRequest_Discard)(nil),
 	}
 	file_clatter_proto_msgTypes[45].OneofWrappers = []any{}
 	file_clatter_proto_msgTypes[46].OneofWrappers = []any{

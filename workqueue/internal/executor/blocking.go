@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -47,6 +48,22 @@ func (x *Executor) holdOnlySlot(running context.Context, j *Job) bool {
 			return false
 		}
 	}
+}
+
+// AwaitRemoteTimeout waits until a remote worker's attempt must end, which is after timeout unless it has
+// the only slot of its queue. It reports false if running ends first.
+func (x *Executor) AwaitRemoteTimeout(running context.Context, j *Job, timeout time.Duration) bool {
+	for overdue := false; wait.Sleep(running, timeout); overdue, timeout = true, x.Options.Lease {
+		limit, err := x.concurrencyInForce(running)
+		if err == nil && limit != 1 {
+			return true
+		}
+		if limit == 1 && overdue {
+			x.warn("blocking", j, "a hung API worker blocks its queue: restart the worker if it does not return",
+				"it still extends its task after the timeout", "limit", "Concurrency is 1")
+		}
+	}
+	return false
 }
 
 // concurrencyInForce returns the queue's concurrency limit, or 0. It asks the cluster, because

@@ -45,7 +45,7 @@ func TestADeadCallerLosesItsLockAlthoughItsAgentLives(t *testing.T) {
 	require.Contains(t, run(t, clatter, "doctor", "--output", "json", "--addr", a.Addr), "api_expired")
 }
 
-func TestAHandlerDecidesHowItsTaskEnds(t *testing.T) {
+func TestAWorkerOverTLSSeesCancellationsAndExactNumbers(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		cert := t.TempDir() + "/server"
 		certify(t, cert, "IP:127.0.0.1")
@@ -53,17 +53,9 @@ func TestAHandlerDecidesHowItsTaskEnds(t *testing.T) {
 		ctx, urls, ca := limited(t), []string{"https://" + a.API}, "PROBE_CA="+cert+".pem"
 		q, err := workqueue.Open[string](join(t, a), "jobs", workqueue.Config{})
 		require.NoError(t, err)
+		_, distrustful := l.probe(t, "lock", "report", longTTL, urls)
+		require.Equal(t, "fails unauthenticated not-applied", distrustful())
 		_, worker := l.probe(t, "work", "jobs", longTTL, urls, ca)
-
-		for payload, cause := range map[string]string{"throw": "a planned failure", "refused": "the agent refused the result"} {
-			id, err := q.Submit(ctx, payload, workqueue.MaxAttempts(2))
-			require.NoError(t, err)
-			result, err := q.Wait(ctx, id)
-			require.NoError(t, err)
-			require.Equal(t, "dead", result.State)
-			require.Equal(t, 2, result.Attempts)
-			require.Contains(t, result.Err, cause)
-		}
 
 		id, err := q.Submit(ctx, "wait")
 		require.NoError(t, err)

@@ -18,9 +18,8 @@ async function awaitStop(lease) {
 
 /** @param {clatter.Task} task */
 async function handle(task) {
-  if (task.payload === 'throw') throw new Error('a planned failure');
   if (task.payload === 'wait') await awaitStop(task);
-  return new clatter.RawJSON(task.payload === 'refused' ? '{' : task.payloadJson);
+  return new clatter.RawJSON(task.payloadJson);
 }
 
 try {

@@ -22,13 +22,8 @@ def await_stop(lease: clatter.Lease) -> None:
 
 
 def handle(task: clatter.Task) -> object:
-    match task.payload:
-        case "throw":
-            raise RuntimeError("a planned failure")
-        case "wait":
-            await_stop(task)
-        case "refused":
-            return clatter.RawJSON("{")
+    if task.payload == "wait":
+        await_stop(task)
     return clatter.RawJSON(task.payload_json)
 
 

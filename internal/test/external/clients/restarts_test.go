@@ -123,12 +123,12 @@ var plantedFaults = map[string]map[string]string{
 	"py": {
 		`sent + grant["validForMs"] / 1000`:                                             "sent + 3600",
 		"if error.reason in _GONE or time.monotonic() - renewed > self._ttl_ms / 1000:": "if False:",
-		`return {"error": repr(error)[:1000]}`:                                          "return {}",
+		`return {"error": _brief(repr(error))}`:                                         "return {}",
 	},
 	"js": {
 		"sent + Number(grant.validForMs)":                                      "Infinity",
 		"failedWith(error, GONE) || performance.now() - renewed > this.#ttlMs": "false",
-		"return { error: String(error).slice(0, 1000) };":                      "return {};",
+		"return { error: brief(String(error)) };":                              "return {};",
 	},
 }
 

@@ -237,3 +237,26 @@ func TestAWaitForAResultGoesOnInSteps(t *testing.T) {
 		require.Equal(t, "done", next())
 	})
 }
+
+func TestAWatchOutlivesItsCertificateAndStartsAgainOnlyInAnotherCluster(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		var fresh atomic.Int32
+		_, next := l.probe(t, "watch", "", longTTL, scriptedAgents(t, func(x exchange) {
+			const change = `{"cluster":%q,"kind":"PUT","entry":{"key":%q,"value":"dg=="},"revision":"%d","last":true}`
+			switch {
+			case x.AfterRevision == "1":
+				x.answer(change, "old", "b", 2)
+			case x.AfterRevision == "2":
+				x.answer(change, "new", "skipped", 3)
+			case fresh.Add(1) == 1:
+				x.answer(change, "old", "a", 1)
+				x.answer(`{"error":{"reason":"unauthenticated","message":"the client certificate has expired"}}`)
+			default:
+				x.answer(change, "new", "c", 4)
+			}
+		}))
+		require.JSONEq(t, `{"a":"v"}`, next())
+		require.JSONEq(t, `{"b":"v"}`, next())
+		require.JSONEq(t, `{"a":null,"b":null,"c":"v"}`, next())
+	})
+}

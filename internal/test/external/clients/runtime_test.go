@@ -1,0 +1,101 @@
+package clients
+
+import (
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
+)
+
+// script runs code that has a client of the agent.
+func (l language) script(t *testing.T, a agent, code string) (*proc.Process, func() string) {
+	setup := map[string]string{
+		"py": "import clatter, os, signal, sys, threading, time\nclient = clatter.Client(sys.argv[1], ttl=600)\n",
+		"js": "import { Client } from './clatter.mjs';\nconst client = new Client([process.argv[2]], { ttlMs: 600000 });\n",
+	}
+	return launch(t, l.program(t, setup[l.name]+code, nil, "http://"+a.API))
+}
+
+func TestAForkedChildLeavesItsParentsLockAndTaskAlone(t *testing.T) {
+	t.Parallel()
+	_, next := languages[0].script(t, startAgent(t), `
+def handle(task):
+    with client.lock("l") as hold:
+        for end in (sys.exit, client.close, lambda: 1 / 0):
+            if os.fork() == 0:
+                end()
+                return "child"
+            os.wait()
+        hold.put("k", b"")
+    client.close()
+    return "parent"
+id = client.submit("q", 1, maxAttempts=1)
+client.work("q", handle)
+print(client.call("WaitTask", queue="q", id=id, waitMs=60000)["resultJson"])`)
+	require.Equal(t, `"parent"`, next())
+}
+
+func TestPythonRefusesAsyncFunctionsWithoutUsingAnAttempt(t *testing.T) {
+	t.Parallel()
+	_, next := languages[0].script(t, startAgent(t), `
+async def handle(lease): pass
+client.submit("q", "ran", maxAttempts=1)
+for use in (client.work, client.lead):
+    for run in (handle, lambda lease: handle(lease)):
+        try:
+            use("q", run)
+        except TypeError:
+            print("refused", end=" ")
+client.work("q", lambda task: print(task.payload))`)
+	require.Equal(t, "refused refused refused refused ran", next())
+}
+
+func TestSIGTERMStillEndsAProgramThatDoesMoreThanWork(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		a := startAgent(t)
+		for _, code := range map[string][]string{
+			"py": {
+				`print("up"); time.sleep(3600)`,
+				`client.submit("q", 1); threading.Thread(target=client.work, args=("q", lambda _: print("up"))).start(); time.sleep(3600)`,
+			},
+			"js": {`setInterval(() => {}, 1000); await client.submit('q', 1); await client.work('q', () => console.log('up'));`},
+		}[l.name] {
+			p, next := l.script(t, a, code)
+			require.Equal(t, "up", next())
+			require.ErrorContains(t, p.Stop(syscall.SIGTERM), "terminated")
+		}
+	})
+}
+
+func TestAProgramsOwnSIGTERMHandlerTakesPrecedence(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		p, next := l.script(t, startAgent(t), map[string]string{
+			"py": `signal.signal(signal.SIGTERM, lambda *_: client.submit("q", 2)); client.submit("q", 1); client.work("q", lambda t: print(t.payload))`,
+			"js": `process.once('SIGTERM', () => client.submit('q', 2)); await client.submit('q', 1); await client.work('q', (t) => console.log(t.payloadJson));`,
+		}[l.name])
+		require.Equal(t, "1", next())
+		require.NoError(t, p.Signal(syscall.SIGTERM))
+		require.Equal(t, "2", next())
+	})
+}
+
+func TestAClientAsksItsTLSFunctionForEachCall(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		cert := t.TempDir() + "/server"
+		certify(t, cert, "IP:127.0.0.1")
+		a := startAgent(t, "--api-tls-cert", cert+".pem", "--api-tls-key", cert+".key")
+		_, next := launch(t, l.program(t, map[string]string{
+			"py": `import clatter, ssl, sys
+asked = []
+client = clatter.Client(sys.argv[1], tls=lambda: asked.append(1) or ssl.create_default_context(cafile=sys.argv[2]))
+client.submit("q", 1); client.submit("q", 2); print(min(len(asked), 2))`,
+			"js": `import { Client } from './clatter.mjs'; import { readFile } from 'node:fs/promises';
+let asked = 0;
+const client = new Client([process.argv[2]], { tls: async () => (asked++, { ca: await readFile(process.argv[3]) }) });
+await client.submit('q', 1); await client.submit('q', 2); console.log(String(Math.min(asked, 2)));`,
+		}[l.name], nil, "https://"+a.API, cert+".pem"))
+		require.Equal(t, "2", next())
+	})
+}
