@@ -78,6 +78,9 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 		}
 	}
 	defer close(d.done)
+	if n.engine.LocalState().LeftBehind() { // it may have the last copy, and a rollout stops unready nodes first
+		n.saveAside()
+	}
 	var cancelled error
 	if ctx.Err() != nil { // mostly the one that the signal to stop has ended
 		cancelled = fmt.Errorf("the ctx had ended before, so the node had only %v to hand over: %w", leaveplan.CancelGrace, context.Cause(ctx))

@@ -31,12 +31,17 @@ func (c *Config) callWindow() time.Duration {
 	return 2 * max(c.Pace.consensus().ElectionTimeout(), LAN.consensus().ElectionTimeout())
 }
 
-// saveSuperseded keeps the state of a replica that has given way: in the backup store if that works, and
-// otherwise in a temporary file. It runs while the node closes, after its holds have ended.
+// saveSuperseded keeps the state of a replica that has given way. It runs while the node closes, after its
+// holds have ended.
 func (n *Node) saveSuperseded() {
-	if n.engine == nil || n.superseded().Err() == nil || !n.engine.LocalState().Standing().HasState {
-		return
+	if n.engine != nil && n.superseded().Err() != nil && n.engine.LocalState().Standing().HasState {
+		n.saveAside()
 	}
+}
+
+// saveAside saves a state whose place another cluster has taken: in the backup store if that works, and
+// otherwise in a temporary file.
+func (n *Node) saveAside() {
 	ctx, cancel := context.WithTimeout(context.Background(), n.departure.timeout)
 	defer cancel()
 	where, storeErr := n.backups.SaveAside(ctx)

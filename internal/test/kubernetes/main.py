@@ -17,7 +17,8 @@ def run(name: str) -> bool:
     t, problem = Trial(name), ""
     try:
         function(t)
-        t.require(t.may_lose or not t.setbacks, "acknowledged writes were lost")
+        t.require(t.setbacks <= (1 if t.backed_up else 0), "acknowledged writes were lost")
+        t.require(not t.lost_backed_up, "writes were lost that a backup had")
         t.require(not t.repeated, "writes were applied twice")
         t.require(promise is Promise.RECOVERS or not t.failed, "requests failed")
         t.require(promise is Promise.RECOVERS or not t.unserved, "the Service had no ready pod")

@@ -46,7 +46,8 @@ def backing_off(t: Trial) -> int:
 
 
 def kill_pods(t: Trial) -> None:
-    t.may_lose = t.fleet  # the writes since the last backup
+    if t.fleet:
+        t.allow_one_setback()
     t.kubectl("annotate pods --all rig/kill=1")
     t.wait("restarts", lambda: sum(p["status"]["containerStatuses"][0]["restartCount"] for p in t.pods()) >= 3)
 
@@ -350,7 +351,7 @@ def dead_machine(t: Trial) -> None:
 def two_dead_machines(t: Trial) -> None:
     """This could be a partition, so the survivor waits until a person deletes the Nodes."""
     t.apply()
-    t.may_lose = True  # the writes that had not reached the survivor
+    t.allow_one_setback()  # the writes that had not reached the survivor
     pods, dead = t.pods(), t.voter_machines()[:2]
     t.kubectl("annotate node", *dead, "rig/power=off")
     t.await_advice("Removing a dead machine")

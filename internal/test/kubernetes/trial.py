@@ -55,7 +55,8 @@ class Trial:
         self.ended = threading.Event()
         self.acknowledged = self.failed = self.setbacks = self.repeated = 0
         self.last_write = self.longest_gap = 0.0
-        self.may_lose = self.unserved = False
+        self.backed_up = 0
+        self.lost_backed_up = self.unserved = False
         self.notes: list[str] = []
 
     def say(self, text: str) -> None:
@@ -219,6 +220,7 @@ class Trial:
             value = int(text.split()[1].rstrip(","))
             skipped = max(0, value - last - 1)
             self.setbacks += value <= last
+            self.lost_backed_up |= value <= self.backed_up
             self.repeated += max(0, skipped - unanswered)
             unanswered = max(0, unanswered - skipped)
             if value != last + 1 or self.gap() > 1:
@@ -226,6 +228,11 @@ class Trial:
             self.longest_gap = self.outage()
             last, self.last_write = value, time.monotonic()
             self.acknowledged += 1
+
+    def allow_one_setback(self) -> None:
+        """Outwaits the default interval of backups. A crash may then lose only the writes since this call."""
+        self.backed_up = self.acknowledged
+        time.sleep(70)
 
     def gap(self) -> float:
         return time.monotonic() - self.last_write if self.last_write else 0

@@ -13,15 +13,16 @@ import (
 // so normally there is only one.
 const maxForkClaims = 8
 
-// checkUnforked fails if an earlier generation has saved a backup after the end of the one that would be restored,
-// as when a store is copied over a trial restore. It compares ages, because the wall clocks of two clusters may differ.
+// checkUnforked fails if another group of the same or an earlier generation has saved a backup after the end of the
+// one that would be restored, as when a store is copied over a trial restore. It compares ages, because the
+// wall clocks of two clusters may differ.
 //
 // A late claim alone is no fork, because a group that regains its store may write one before it sees its
 // successor. outlived is the name of such a claim, or "".
 func (a *Archiver) checkUnforked(ctx context.Context, p predecessor) (outlived string, err error) {
 	end := p.claim.Age + forming.ClaimSilence
 	for _, f := range p.claims[:min(len(p.claims), maxForkClaims)] {
-		if f.generation >= p.newest().generation {
+		if f.generation > p.newest().generation || f.owner == p.newest().owner {
 			continue
 		}
 		c, err := a.readClaim(ctx, f.owner)

@@ -174,6 +174,8 @@ func TestANewcomerAndAStateWithoutAQuorumBothStayUntilAnOperatorChooses(t *testi
 		time.Sleep(mergeTime)
 		f.requireValue("newcomer", newcomers...)
 		require.Positive(f.t, f.report(unlisted[0]).OtherClusterNodes)
+		f.stop(sigterm, unlisted[1])
+		require.True(f.t, f.logged("clatter-conflict-"), "a replica that is stopped saves its state")
 		f.rescue()
 		f.requireValue("history", f.pods...)
 	})

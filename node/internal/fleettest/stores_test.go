@@ -253,3 +253,73 @@ func TestAPromotionBringsANewKeyIntoAStrictCluster(t *testing.T) {
 		f.requireValue("old", next)
 	})
 }
+
+func TestAnOutageOfATrialsStoreDoesNotEndProduction(t *testing.T) {
+	production(t, setup{size: 3}, func(f *fleet, prod []*pod) {
+		f.bucket = f.rehearse()
+		f.write(prod[0], "new")
+		require.NoError(f.t, f.deploy())
+		f.cutFromStore(22*time.Second, f.pods...)
+		time.Sleep(45 * time.Second)
+		f.requireValue("new", f.pods...)
+	})
+}
+
+func TestAPauseOutlastsTheLeaderAndEndsWithTheDoubt(t *testing.T) {
+	for _, signal := range []stopSignal{sigterm, sigkill} {
+		t.Run(string(signal), func(t *testing.T) {
+			production(t, setup{size: 3}, func(f *fleet, prod []*pod) {
+				leader := f.leader()
+				f.cutFromStore(time.Hour, prod...)
+				f.write(prod[0], "unsaved")
+				stray := f.elsewhere(f.bucket)
+				f.net.Heal()
+				stray[0].seeds.set(leader[0].addr, true)
+				time.Sleep(mergeTime)
+				f.stop(sigkill, stray...)
+				f.stop(signal, leader...)
+				time.Sleep(5 * time.Second)
+				for _, p := range f.pods {
+					require.ErrorContains(f.t, p.ready(), forming.Paused)
+				}
+				f.bucket.moveAway("00000002-")
+				f.bucket.repair()
+				f.requireValue("unsaved", f.pods...)
+			})
+		})
+	}
+}
+
+func TestANewcomerOnAnotherStoreGivesWay(t *testing.T) {
+	production(t, setup{size: 1}, func(f *fleet, prod []*pod) {
+		time.Sleep(30 * time.Second)
+		newcomers := f.elsewhere(newBucket())
+		f.requireSuperseded(newcomers, func() {
+			f.net.Heal()
+			newcomers[0].seeds.set(prod[0].addr, true)
+		})
+		f.requireValue("old", prod...)
+	})
+}
+
+// The random cluster IDs decide which of the two would be restored, so either outcome is possible.
+func TestATrialOfTheSameGenerationIsNeverRestored(t *testing.T) {
+	for i := range 4 {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			production(t, setup{size: 1}, func(f *fleet, prod []*pod) {
+				copied := f.rehearse()
+				f.write(f.serving(f.restartAll()...)[0], "new")
+				time.Sleep(20 * time.Second)
+				f.stop(sigterm, f.pods...)
+				f.bucket = f.bucket.copyTo(copied)
+				next := f.start(specsOf(prod...)...)
+				time.Sleep(5 * time.Second)
+				if err := next[0].ready(); err != nil {
+					require.ErrorContains(f.t, err, "has forked")
+					return
+				}
+				f.requireValue("new", next...)
+			})
+		})
+	}
+}

@@ -95,7 +95,9 @@ func (f *fleet) start(count int) {
 	}
 	f.publishSeeds()
 	for range count {
-		require.NoError(f.t, f.net.addHost())
+		if len(f.net.hosts) == len(f.procs) {
+			require.NoError(f.t, f.net.addHost())
+		}
 		f.procs = append(f.procs, f.launch(len(f.procs)))
 	}
 }

@@ -129,18 +129,27 @@ func chooseOneSideOfAFork(o operator) {
 }
 
 func resumeAPausedCluster(o operator) {
-	o.set("CLATTER_SESSION_TTL=50s") // the pause lasts for a lease after the stray cluster's crash
 	o.produce(o.grant("key"))
 	o.moveAway(o.path("key"))
 	o.put("unsaved")
-	stray := o.elsewhere("backups")
-	stray.set("CLATTER_SESSION_TTL=50s")
-	stray.grow(3)
-	stray.stop(syscall.SIGKILL, 3)
-	o.grant("key")
+	production, stray := []int{0, 1, 2}, []int{3, 4, 5}
+	o.store = "backups"
+	o.set("CLATTER_JOIN=" + strings.Join(addresses(stray...), o.port+",") + o.port)
+	for range stray { // each is cut off before it starts
+		require.NoError(o.t, o.net.addHost())
+	}
+	require.NoError(o.t, o.net.split(production, stray))
+	o.grow(3)
+	o.put("stray")
+	require.NoError(o.t, o.net.heal())
 
-	later := o.awaitAdvice(o.newest(), `a later generation may have issued higher tokens \(generation (\d+).*move the files`)[1]
+	later := o.awaitAdvice(0, `a later generation may have issued higher tokens \(generation (\d+).*move the files`)[1]
+	o.clatter(0, "backup", "save", "--stale", "paused.backup")
+	o.halt(syscall.SIGTERM, stray...)
+	o.running, o.env = production, nil
+	o.publishSeeds()
 	o.moveAway(o.files("backups", fmt.Sprintf("%08s-*", later))...)
+	o.grant("key")
 	o.requireValue("unsaved")
 	o.requireAfterRestart("unsaved")
 }
