@@ -16,7 +16,7 @@
 //		n, err = consensus.Retry[int64](newCtx, err)
 //	}
 //
-// Applications need only the errors, Retry, [Guarded], and for node.Config [Pace] and [Retention].
+// Applications need only the errors, Retry and [Guarded].
 // The other names are wiring for package node and the primitives. docs/protocol.md in the
 // repository states the guarantees and what they assume.
 package consensus

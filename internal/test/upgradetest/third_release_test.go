@@ -15,7 +15,7 @@ import (
 )
 
 // The third release cannot read a snapshot or backup that has a schedule and more than 64 KiB of
-// tasks, although what it writes is whole. These tests follow the steps in docs/upgrading.md.
+// tasks, although what it writes is whole. These tests follow the steps in docs/versions.md.
 
 const (
 	// unreadable is part of the error with which the release refuses such a state.

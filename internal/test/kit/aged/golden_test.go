@@ -16,7 +16,7 @@ func TestTheStateThatEachReleaseWroteIsReadWhole(t *testing.T) {
 	for v := version.Third; v <= max(version.Released, version.Third); v++ {
 		t.Run(fmt.Sprint("v", v), func(t *testing.T) {
 			state, err := aged.Recorded(v)
-			require.NoError(t, err, "record the state of each release; see docs/testing.md")
+			require.NoError(t, err, "record the state of each release; see docs/testing-clatter.md")
 			requireReadWhole(t, state)
 		})
 	}
