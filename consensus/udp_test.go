@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/cputime"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -49,7 +49,7 @@ func spread(b *testing.B, c *enginetest.Cluster, callers int, work func(w *engin
 	left.Store(int64(b.N))
 	var wg sync.WaitGroup
 	b.ReportAllocs()
-	before := cpuTime(b)
+	before := cputime.Used(b)
 	b.ResetTimer()
 	for _, w := range workers {
 		wg.Go(func() {
@@ -64,15 +64,7 @@ func spread(b *testing.B, c *enginetest.Cluster, callers int, work func(w *engin
 	wg.Wait()
 	b.StopTimer()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
-	b.ReportMetric(float64((cpuTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
-}
-
-// cpuTime is what all nodes of the cluster have used: on a busy machine it tells
-// more than the time that has passed.
-func cpuTime(t testing.TB) time.Duration {
-	var u syscall.Rusage
-	require.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	b.ReportMetric(float64((cputime.Used(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
 // One operation is a lock and its unlock: two commits.

@@ -5,22 +5,14 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/cputime"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
-
-// cpu is the processor time of this process: on a busy machine it says more than the clock.
-func cpu(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
 
 // fast is a world without delays, for benchmarks on real time.
 func fast(b *testing.B, nodes int) []*node {
@@ -60,7 +52,7 @@ func drain(b *testing.B, nodes []*node, cfg Config, callers, batch int) {
 	defer stop()
 	b.ReportAllocs()
 	b.ResetTimer()
-	began := cpu(b)
+	began := cputime.Used(b)
 	var wg sync.WaitGroup
 	var next atomic.Int64
 	for range callers {
@@ -81,7 +73,7 @@ func drain(b *testing.B, nodes []*node, cfg Config, callers, batch int) {
 	wg.Wait()
 	<-over
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "tasks/s")
-	b.ReportMetric(float64(cpu(b)-began)/float64(b.N), "cpu-ns/task")
+	b.ReportMetric(float64(cputime.Used(b)-began)/float64(b.N), "cpu-ns/task")
 	b.ReportMetric(100*float64(away.Load())/float64(b.N), "%elsewhere")
 }
 
@@ -102,7 +94,7 @@ func BenchmarkFloor(b *testing.B) {
 	}
 	b.ReportAllocs()
 	b.ResetTimer()
-	began := cpu(b)
+	began := cputime.Used(b)
 	var next atomic.Int64
 	var callers sync.WaitGroup
 	for range 2 {
@@ -120,7 +112,7 @@ func BenchmarkFloor(b *testing.B) {
 	close(c)
 	wg.Wait()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "tasks/s")
-	b.ReportMetric(float64(cpu(b)-began)/float64(b.N), "cpu-ns/task")
+	b.ReportMetric(float64(cputime.Used(b)-began)/float64(b.N), "cpu-ns/task")
 }
 
 func BenchmarkVolatileOnOneNode(b *testing.B) {
@@ -150,7 +142,7 @@ func drainAway(b *testing.B, nodes []*node) {
 	require.NoError(b, err)
 	b.ReportAllocs()
 	b.ResetTimer()
-	began := cpu(b)
+	began := cputime.Used(b)
 	for range b.N {
 		if _, err := q.Submit(context.Background(), load{}); err != nil {
 			b.Fatal(err)
@@ -158,7 +150,7 @@ func drainAway(b *testing.B, nodes []*node) {
 	}
 	<-over
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "tasks/s")
-	b.ReportMetric(float64(cpu(b)-began)/float64(b.N), "cpu-ns/task")
+	b.ReportMetric(float64(cputime.Used(b)-began)/float64(b.N), "cpu-ns/task")
 }
 
 // The ledger is a machine in this process: no network, no disk.

@@ -57,3 +57,21 @@ jobs:
             /tmp/clatter-soak-*/*.jsonl
             /tmp/clatter-soak-*/*.log
             **/testdata/fuzz
+
+  systems:
+    name: short tests on ${{ matrix.runner }}
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15, windows-2025]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+      - run: go test -short -timeout 30m ./...
