@@ -36,13 +36,13 @@ type cluster struct {
 }
 
 // form starts the nodes, which know only one another's addresses and the secret.
-func form(ctx context.Context, size int) (c *cluster, err error) {
+func form(ctx context.Context, size int) (_ *cluster, err error) {
 	dir, err := os.MkdirTemp("", "clatter-quickstart-")
 	if err != nil {
 		return nil, err
 	}
 	watching, stop := context.WithCancel(context.Background())
-	c = &cluster{dir: dir, nodes: make([]*node.Node, size), seen: stop, fence: lock.NewMemoryFence()}
+	c := &cluster{dir: dir, nodes: make([]*node.Node, size), seen: stop, fence: lock.NewMemoryFence()}
 	defer func() {
 		if err != nil {
 			c.close()
