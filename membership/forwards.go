@@ -33,9 +33,16 @@ const (
 type trace struct {
 	last    map[transport.Peer]int // the number of the last answer of each node
 	answers int
-	stable  int    // answers since the last failure or new node
-	silent  bool   // the last dial got no answer
-	problem string // why the last answer was of no use
+	stable  int        // answers since the last failure or new node
+	silent  bool       // the last dial got no answer
+	problem string     // why the last answer was of no use
+	unsent  localFault // why the last dial did not leave this machine
+}
+
+// localFault is the transport's error for a packet that the system refused to send.
+type localFault interface {
+	error
+	LocalFault()
 }
 
 func (t *trace) enough() int    { return samplesPerNode * (len(t.last) + 1) }
@@ -137,6 +144,7 @@ func (tr *tracer) record(seed netip.AddrPort, met transport.Peer, problem string
 	if problem != "" && t.problem != "" && tr.warned.Allow("", keepAnswer) {
 		tr.list.logs.say(line{level: slog.LevelWarn, text: problem})
 	}
+	t.unsent, _ = errors.AsType[localFault](err)
 	t.silent = err != nil && !errors.Is(err, transport.ErrIdentity)
 	if met != tr.list.self {
 		t.problem = problem
@@ -182,8 +190,9 @@ func (l *List) Forwards() map[netip.AddrPort][]netip.AddrPort {
 	return forwards
 }
 
-// ReachError names the seeds that do not answer, and the nodes behind seeds that do not answer at their
-// advertised addresses. It needs [Config].TraceSeeds, and returns nil once the node has a cluster.
+// ReachError names the seeds that cannot be dialed or do not answer, and the nodes behind seeds that do not
+// answer at their advertised addresses. It needs [Config].TraceSeeds, and returns nil once the node
+// has a cluster.
 func (l *List) ReachError() error {
 	if l.cluster() != 0 {
 		return nil
@@ -198,6 +207,8 @@ func (l *List) ReachError() error {
 		case t == nil:
 		case t.problem != "":
 			texts = append(texts, t.problem)
+		case t.silent && t.unsent != nil:
+			texts = append(texts, t.unsent.Error())
 		case t.silent && len(silent) < maxProblems:
 			silent = append(silent, seed)
 		}
@@ -216,5 +227,5 @@ func (l *List) silenceAdvice() string {
 	if l.tracer.wire.DialsTCP() {
 		return "check that those nodes run with TCP set, and that their TCP ports are open"
 	}
-	return "check that those nodes run and that UDP is not blocked (if it is, set TCP to always on all nodes)"
+	return "check that those nodes run and that UDP is not blocked (if it is, set TCP to always on all nodes), then the routes in both directions, and that the MTU is at least 1280"
 }

@@ -110,7 +110,9 @@ func (f *udpFilter) ReadFrom(b []byte) (int, net.Addr, error) {
 
 // WriteMsgUDP is what quic-go sends with where it reads in batches.
 func (f *udpFilter) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (int, int, error) {
+	followRoutes(oob, to)
 	n, oobn, err := f.UDPConn.WriteMsgUDP(b, oob, to)
+	f.t.noteHandshakeSend(b, to, err)
 	if f.t.lost(b, err) {
 		return len(b), len(oob), nil
 	}
@@ -171,6 +173,7 @@ func (t *Transport) readsOn(err error) bool {
 
 func (t *Transport) writeQUIC(c net.PacketConn, b []byte, to net.Addr) (int, error) {
 	n, err := c.WriteTo(b, to)
+	t.noteHandshakeSend(b, to, err)
 	if t.lost(b, err) {
 		return len(b), nil
 	}

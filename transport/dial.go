@@ -109,7 +109,7 @@ func (t *Transport) Probe(ctx context.Context, name string) error {
 	// The handshake proves the name. Without a Hello the peer sees a connection that came to nothing.
 	conn, err := t.handshake(ctx, to.addr, name, ctl)
 	if err != nil {
-		return fmt.Errorf("probe %q at %v: %w", name, to.addr, &peerDownError{Name: name, Cause: t.refusal(err)})
+		return fmt.Errorf("probe %q at %v: %w", name, to.addr, &peerDownError{Name: name, Cause: t.dialError(to.addr, err)})
 	}
 	return conn.CloseWithError(connIdle, "")
 }
@@ -410,7 +410,7 @@ func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, erro
 	defer cancel()
 	conn, err := t.handshake(ctx, to.addr, to.name, p)
 	if err != nil {
-		return nil, fmt.Errorf("dial %v: %w", to.addr, t.refusal(err))
+		return nil, fmt.Errorf("dial %v: %w", to.addr, t.dialError(to.addr, err))
 	}
 	if to.name == "" {
 		if l := t.reunion(conn, p); l != nil {

@@ -34,7 +34,8 @@ type gossip struct {
 	conns   chan net.Conn
 	buf     sync.Pool // of *[]byte, for sealed packets
 
-	shortages shortages // of the socket, which gossip shares with QUIC
+	shortages    shortages // of the socket, which gossip shares with QUIC
+	sendFailures sendFailures
 }
 
 func (g *gossip) start(s *seal.Sealer, name string) {

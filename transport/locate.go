@@ -25,7 +25,7 @@ func (t *Transport) Locate(ctx context.Context, addr netip.AddrPort) (Peer, erro
 	defer cancel()
 	conn, err := t.handshakeFromNewPort(ctx, addr)
 	if err != nil {
-		return Peer{}, fmt.Errorf("locate %v: %w", addr, t.refusal(err))
+		return Peer{}, fmt.Errorf("locate %v: %w", addr, t.dialError(addr, err))
 	}
 	defer func() { _ = conn.CloseWithError(connIdle, "") }()
 	cert, err := t.certificate(conn)

@@ -219,7 +219,7 @@ func (t *Transport) quicConfig(p purpose) *quic.Config {
 		// Otherwise a stream that the peer resets would at once allow it another one, although
 		// its handler still runs: any number of handlers from one peer.
 		RequireStreamCreditRelease: true,
-		InitialPacketSize:          1200, // the default 1280 cannot shake hands over a path of 1280 (quic-go 5815)
+		InitialPacketSize:          packetSize, // the default 1280 cannot shake hands over a path of 1280 (quic-go 5815)
 		// quic-go finds out how much more a path carries, but never that it has come to carry less
 		// (quic-go 3955): all but small messages would then wait for ever, on a connection that lives.
 		DisablePathMTUDiscovery: true,
