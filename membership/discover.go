@@ -46,12 +46,21 @@ type source struct {
 
 	calls sync.WaitGroup // one at most
 	busy  atomic.Bool    // there is one
+
+	lookups lookups
+}
+
+// wait waits for the source's goroutines, after the context of ask has ended.
+func (s *source) wait() {
+	s.calls.Wait()
+	s.lookups.running.Wait()
 }
 
 // ask returns the present answer or, when there is only an error, the last good one
-// with it. An answer may be in part: addresses and an error.
+// with it. An answer may be in part: addresses and an error. DNS lookups that take longer
+// than askTimeout continue under ctx, for a later call.
 func (s *source) ask(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(s.lookups.beginRound(ctx), askTimeout)
 	defer cancel()
 	found, err := s.discover(ctx, own)
 	if len(found) > maxSeeds {
@@ -158,11 +167,16 @@ func CheckSeed(join string) error {
 }
 
 // ResolveSeeds returns the addresses that the seeds in join have at this moment, of both IP versions,
-// sorted. It takes about 3 s at most and contacts no node. Seeds that cannot be used are left out: a
+// sorted. It takes about 6 s at most and contacts no node. Seeds that cannot be used are left out: a
 // [List] reports them.
 func ResolveSeeds(ctx context.Context, join []string) []netip.AddrPort {
 	sources, _ := sourcesOf(address.Seeds(join...))
-	found, _ := askAll(ctx, sources, netip.AddrPort{})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the lookups that still run
+	found, err := askAll(ctx, sources, netip.AddrPort{})
+	if len(found) == 0 && errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		found, _ = askAll(ctx, sources, netip.AddrPort{}) // a second name server answers after 5 s
+	}
 	return found
 }
 
@@ -271,11 +285,14 @@ func (h host) lookup(ctx context.Context, resolver *net.Resolver) ([]netip.Addr,
 	}) {
 		return nil, noAddress("the host is neither a name nor an IP address")
 	}
-	ips, err := resolver.LookupNetIP(ctx, "ip", h.name)
+	found, err := lookUp(ctx, question{name: h.name}, func(ctx context.Context) (records, error) {
+		ips, err := resolver.LookupNetIP(ctx, "ip", h.name)
+		return records{ips: ips}, err
+	})
 	if gone, ok := errors.AsType[*net.DNSError](err); ok && gone.IsNotFound {
 		return nil, noAddress("no such host") // also a headless service without pods
 	}
-	return ips, err
+	return found.ips, err
 }
 
 // srv is "srv://_service._udp.name": the targets of its SRV records (RFC 2782).
@@ -289,13 +306,16 @@ func (s srv) Discover(ctx context.Context) ([]netip.AddrPort, error) {
 }
 
 func (s srv) find(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error) {
-	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", string(s))
+	found, err := lookUp(ctx, question{name: string(s), srv: true}, func(ctx context.Context) (records, error) {
+		_, targets, err := net.DefaultResolver.LookupSRV(ctx, "", "", string(s))
+		return records{targets: targets}, err
+	})
 	// No records yet: the same as for a host.
 	if gone, ok := errors.AsType[*net.DNSError](err); ok && gone.IsNotFound {
 		return nil, noAddress("the name has no SRV records")
 	}
 	var targets []Discoverer
-	for _, r := range records {
+	for _, r := range found.targets {
 		targets = append(targets, listedSeed{"target " + display.Quote(r.Target), host{r.Target, r.Port}, own})
 	}
 	out, e := resolve(ctx, targets)

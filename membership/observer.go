@@ -93,7 +93,7 @@ type informant struct {
 func (o *observer) run(ctx context.Context, tried func()) {
 	defer func() {
 		for _, from := range o.seeker.sources {
-			from.calls.Wait()
+			from.wait()
 		}
 	}()
 	retry := wait.Backoff{First: o.seeker.pace.firstRetry, Max: listingWait}

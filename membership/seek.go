@@ -40,7 +40,7 @@ type seeker struct {
 func (s *seeker) run(ctx context.Context, first func()) {
 	defer func() {
 		for _, from := range s.sources {
-			from.calls.Wait()
+			from.wait()
 		}
 	}()
 	retry := s.pace.firstRetry
@@ -85,6 +85,11 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 		s.list.logs.say(line{level: slog.LevelDebug, text: err.Error()})
 	}
 	s.reportSeeds()
+	for _, from := range s.sources {
+		if at := from.lookups.asked(); at.Before(asked) {
+			asked = at
+		}
+	}
 	if err != nil || slices.ContainsFunc(s.sources, func(from *source) bool { _, is := from.from.(*beacon); return is }) {
 		asked = time.Time{}
 	}
