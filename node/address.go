@@ -127,7 +127,7 @@ func (c *Config) advertised(ctx context.Context, conn net.PacketConn, derived *h
 		if err != nil || len(ips) == 0 {
 			return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("%s has no address: %v", display.Quote(host), display.Error(err))}
 		}
-		return netip.AddrPortFrom(hostaddr.Heard(ips, conn).Unmap(), port), nil
+		return netip.AddrPortFrom(hostaddr.OfName(ctx, ips, conn, c.Join, port), port), nil
 	case socketErr != nil:
 		return netip.AddrPort{}, fmt.Errorf("advertise the address of the socket: %w: set Advertise", socketErr)
 	case !socket.Addr().IsUnspecified():
