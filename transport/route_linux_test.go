@@ -26,7 +26,7 @@ func TestAnswersFollowTheRouteBack(t *testing.T) {
 		book := &pages{}
 		// host configures the namespace of this thread, and starts a node on a wildcard socket in it.
 		host := func(name, ip, script string) *Transport {
-			const settings = `cd /proc/sys/net/ipv4/conf/all; echo 2 >rp_filter; echo 1 >arp_ignore; ip link set lo up; `
+			const settings = `cd /proc/sys/net/ipv4/conf/all; echo 2 >rp_filter; echo 1 >arp_ignore; echo 2 >arp_announce; ip link set lo up; `
 			out, err := exec.Command("sh", "-ec", settings+"ip address add "+ip+" dev lo; "+script).CombinedOutput()
 			require.NoError(t, err, "%s", out)
 			conn, err := net.ListenPacket("udp", ":7946")
