@@ -5,8 +5,9 @@ import (
 	"sync"
 )
 
-// source is the voter that a node reads from when it cannot use a replica of its own. Watches, stale
-// reads and copies share it, so that only the first of them waits for a voter that is down.
+// source is the voter that a node reads from when it cannot use a replica of its own. Watches and
+// copies share it, so that only the first of them waits for a voter that is down. Stale reads choose
+// separately, because they also leave a healthy voter whenever their caller gives up.
 type source struct {
 	mu   sync.Mutex
 	name string

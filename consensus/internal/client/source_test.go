@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -92,5 +93,18 @@ func TestAWatchWaitsForABatchOnlyWhileItIsArriving(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestAnAbandonedStaleReadDoesNotMoveWatches(t *testing.T) {
+	withOutsider(t, func(t *testing.T, c *enginetest.Cluster, outsider *enginetest.Node) {
+		c.Net.SetAll(memnet.Rule{Delay: 5 * time.Millisecond})
+		reader := outsider.Engine.Client()
+		before := reader.Source()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err := reader.QueryStale(ctx, &command.Query{Kind: command.QueryStats, Name: "q"}, protocol.Staleness{MaxAge: time.Minute})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, before, reader.Source())
 	})
 }

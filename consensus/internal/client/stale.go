@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -71,16 +70,13 @@ func (c *Client) askAround(ctx context.Context, req []byte) (protocol.StaleRead,
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	for ctx.Err() == nil {
-		names := c.otherVoters()
-		first := max(slices.Index(names, c.currentSource()), 0)
-		for i := range names {
-			name := names[(first+i)%len(names)]
-			if p.try(ctx, name) {
+		names := c.host.VoterNames()
+		for range names {
+			at := c.glances.Load()
+			if p.try(ctx, names[at%uint32(len(names))]) {
 				break
 			}
-			if c.sourceFailed(name); ctx.Err() != nil {
-				break
-			}
+			c.glances.CompareAndSwap(at, at+1) // whoever answers is asked first the next time
 		}
 		if p.heard {
 			return p.best, nil
