@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -103,9 +102,6 @@ func (o operator) awaitText(source, pattern string, read func() string) (match [
 	o.await(source+" to say "+pattern, func() bool {
 		text = strings.Join(strings.Fields(read()), " ")
 		match = regexp.MustCompile("(?i)" + pattern).FindStringSubmatch(text)
-		if match == nil {
-			time.Sleep(time.Second) // each look costs a process
-		}
 		return match != nil
 	})
 	return match
