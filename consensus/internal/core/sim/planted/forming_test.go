@@ -254,7 +254,7 @@ var formingBugs = []bug{
 	},
 	{
 		name: "a forgotten node displaces a cluster of any age",
-		file: forming + "meet.go", find: "own.Lineage.Age < NewcomerAge", with: "(BUG || $0)",
+		file: forming + "meet.go", find: "own.Lineage.Known() && own.Lineage.Age < NewcomerAge", with: "BUG && own.Lineage.Known() || $0",
 		test: meetingTable,
 	},
 	{
