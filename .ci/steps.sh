@@ -92,10 +92,10 @@ race() {
 	go test $race_flags -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
 }
 
-# compile_32bit MODULE compiles the module's packages and tests for a 32-bit processor, without optimizing or linking.
-compile_32bit() {
-	echo "GOARCH=386: module $1, with its tests"
-	GOWORK=$(workspace "$1") GOOS=linux GOARCH=386 go -C "$1" list -trimpath -gcflags='-N -l -dwarf=false' -export -test ./... >/dev/null
+# compile_for OS/ARCH MODULE compiles the module's packages and tests for another platform, without optimizing or linking.
+compile_for() {
+	echo "$1: module $2, with its tests"
+	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" list -trimpath -gcflags='-N -l -dwarf=false' -export -test ./... >/dev/null
 }
 
 # cross_build DIR OS/ARCH builds the command in DIR for another platform.

@@ -25,6 +25,7 @@ type build struct {
 	level int
 	dir   string // it must not be written to
 	tag   string // selects the agent's files
+	arch  string // a GOARCH that runs under QEMU; empty for this machine's
 
 	mu       sync.Mutex
 	programs map[string]string // the paths of those that are compiled, by package
@@ -136,7 +137,7 @@ func (b *build) program(t *testing.T, module, pkg string, sources ...string) str
 	path := filepath.Join(binDir, filepath.Base(pkg)+"-"+b.name)
 	require.NoError(t, os.WriteFile(path+".json", text, 0o600))
 	// Unlike go build, go run keeps executables in the build cache, so a release is linked only once.
-	run(t, "go", "-C", filepath.Join(b.dir, module), "run", "-overlay", path+".json", "-tags", b.tag, "-exec", "cp", "./"+pkg, path)
+	run(t, "env", "GOARCH="+b.arch, "go", "-C", filepath.Join(b.dir, module), "run", "-overlay", path+".json", "-tags", b.tag, "-exec", "cp", "./"+pkg, path)
 	b.programs[pkg] = path
 	return path
 }

@@ -43,7 +43,12 @@ func (p *process) launch(program string, flags ...string) (err error) {
 }
 
 // start returns the error of node.Start.
-func (p *process) start(b *build, flags ...string) error { return p.launch(b.agent(p.t), flags...) }
+func (p *process) start(b *build, flags ...string) error {
+	if b.arch != "" {
+		return p.launch(*emulator, append([]string{b.agent(p.t)}, flags...)...)
+	}
+	return p.launch(b.agent(p.t), flags...)
+}
 
 // restart kills the node if it runs, starts it again and waits until it is ready.
 func (p *process) restart(b *build, flags ...string) {
