@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"iter"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -16,19 +19,49 @@ func (n *Node) readAllQueues(ctx context.Context, s *State) error {
 		return nil
 	}
 	all := []QueueReport{}
-	for q := (command.Query{Kind: command.QueryAllQueues}); ; {
+	err := n.eachQueue(ctx, command.Query{Kind: command.QueryAllQueues}, func(q QueueReport) bool {
+		all = append(all, q)
+		return true
+	})
+	if err == nil {
+		s.Queues = Excerpt[QueueReport]{len(all), len(all), all}
+	}
+	return err
+}
+
+// Queues yields the durable queues whose names begin with prefix, by name. Unlike [Admin.Report], it
+// is not limited to 100. Under a policy, the node must be allowed to read all queues with that prefix.
+func (a *Admin) Queues(ctx context.Context, prefix string) iter.Seq2[QueueReport, error] {
+	return func(yield func(QueueReport, error) bool) {
+		if prefix != "" {
+			if err := session.CheckName("queues that begin with", prefix); err != nil {
+				yield(QueueReport{}, err)
+				return
+			}
+		}
+		err := a.node.eachQueue(ctx, command.Query{Kind: command.QueryQueues, Name: prefix}, func(q QueueReport) bool { return yield(q, nil) })
+		if err != nil {
+			yield(QueueReport{}, fmt.Errorf("list queues that begin with %q: %w", prefix, err))
+		}
+	}
+}
+
+// eachQueue reads the queues that q selects, page by page, until visit returns false.
+func (n *Node) eachQueue(ctx context.Context, q command.Query, visit func(QueueReport) bool) error {
+	for more := true; more; {
 		var page command.QueueList
 		if _, err := n.readPage(ctx, q, command.QueryQueues, &page); err != nil {
 			return err
 		}
 		for i := range page.Queues {
-			all, q.After = append(all, queueOf(&page.Queues[i].QueueSummary)), page.Queues[i].Name
+			if !visit(queueOf(&page.Queues[i].QueueSummary)) {
+				return nil
+			}
+			q.After = page.Queues[i].Name
 		}
-		if !page.More {
-			s.Queues = Excerpt[QueueReport]{len(all), len(all), all}
-			return nil
-		}
+		more = page.More
 	}
+	return nil
 }
 
 // readVacancies adds every vacant election to s. Some may then be listed twice.

@@ -77,6 +77,9 @@ type TaskInfo struct {
 	MaxAttempts int
 	Timeout     time.Duration
 
+	// LastAttempt is that of [Task]. It is set only for a Middleware.
+	LastAttempt bool
+
 	payload []byte
 	task    any // in a Middleware: the *Task[T] of its handler
 }

@@ -29,6 +29,13 @@ var (
 	ErrTimeout = queuetype.ErrTimeout
 	// ErrSnoozed matches the errors that [Snooze] returns, so that hooks and middleware can tell them from failures.
 	ErrSnoozed = queuetype.ErrSnoozed
+	// ErrDead matches the errors that [Dead] returns, and a handler that returns or wraps it ends its task
+	// likewise. The plain error of a last attempt does not match it, although its task dies too; see [Task].LastAttempt.
+	ErrDead = executor.ErrDead
+	// ErrDiscarded matches the errors that [Discard] returns, and a handler that returns or wraps it ends its task likewise.
+	ErrDiscarded = executor.ErrDiscarded
+	// ErrRetryAfter matches the errors that [RetryAfter] returns.
+	ErrRetryAfter = executor.ErrRetryAfter
 	// ErrNoQueue reports that the cluster has no durable queue of that name.
 	ErrNoQueue = queuetype.ErrNoQueue
 	// ErrInUse reports that a queue was not deleted; the text says what it still has.

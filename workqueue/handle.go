@@ -63,6 +63,7 @@ func (q *Queue[T]) newTask(j *executor.Job) *Task[T] { return q.describe(new(Tas
 func (q *Queue[T]) describe(t *Task[T], j *executor.Job) *Task[T] {
 	t.ID, t.Attempt, t.OrderKey, t.Stolen = j.ID, int(j.Attempt), j.OrderKey, j.Owner.Stolen()
 	t.Submitted, t.job, t.checkpoint = time.Unix(0, j.Submitted), j, j.Checkpoint
+	t.LastAttempt = j.LastAttempt(&q.executor.Options)
 	if q.cfg.Mode == Durable {
 		t.Claim = lock.Token(j.Claim)
 	}

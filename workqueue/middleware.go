@@ -46,7 +46,7 @@ func (q *Queue[T]) wrap(h Handler[T], all []Middleware) (Handler[T], error) {
 		info := TaskInfo{
 			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Lost: t.job.Lost(), Node: q.engine.env.Self,
 			OrderKey: t.OrderKey, Submitted: t.Submitted, payload: t.job.Payload, task: t,
-			MaxAttempts: own.Attempts, Timeout: own.Timeout,
+			MaxAttempts: own.Attempts, Timeout: own.Timeout, LastAttempt: t.LastAttempt,
 		}
 		if a := t.job.Assigned; a != nil {
 			info.Priority, info.FairKey = int(a.Priority), a.FairKey

@@ -34,6 +34,11 @@ type Task[T any] struct {
 	Stolen    bool       // volatile: it was submitted on another node; durable: it is borrowed, under the claim of another. False after a transfer
 	Submitted time.Time  // by the clock of the leader, or of the submitter's node
 
+	// LastAttempt reports that the task is dead if this attempt fails. Comparing Attempt with MaxAttempts
+	// does not tell that, because Attempt also counts lost workers. A [Snooze], or an error after a
+	// shutdown has interrupted the handler, is not a failure, so the next attempt is then the last again.
+	LastAttempt bool
+
 	job        *executor.Job
 	mu         *sync.Mutex // in a batch, guards what follows and the BatchTask's outcome; otherwise nil
 	result     []byte

@@ -110,7 +110,7 @@ func lostTwice(j *Job) bool { return j.Lost() >= 2 }
 // point at it. That applies to a durable task after two lost workers, while an earlier attempt hangs, and
 // to the last retry.
 func (x *Executor) runsAlone(j *Job) bool {
-	last := j.Failed > 0 && int(j.Failed)+1 >= j.EffectiveLimits(&x.Options).Attempts
+	last := j.Failed > 0 && j.LastAttempt(&x.Options)
 	return x.Options.Durable && lostTwice(j) && !cleared(j) || last || x.HungHandlers(j.ID) > 0
 }
 

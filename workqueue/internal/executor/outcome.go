@@ -30,6 +30,13 @@ type OutcomeError struct {
 	Err   error
 }
 
+// The sentinels of the ends. The first two are ends themselves, so that an error which matches one has its effect.
+var (
+	ErrDead       error = &OutcomeError{End: Dead}
+	ErrDiscarded  error = &OutcomeError{End: Discard}
+	ErrRetryAfter       = errors.New("retry after a delay")
+)
+
 func (o *OutcomeError) Error() string {
 	if o.Err == nil {
 		return o.End.String()
@@ -37,8 +44,19 @@ func (o *OutcomeError) Error() string {
 	return o.Err.Error()
 }
 
+// Is matches the sentinel of o's end.
 func (o *OutcomeError) Is(target error) bool {
-	return target == queuetype.ErrSnoozed && o.End == Snooze
+	switch o.End {
+	case Snooze:
+		return target == queuetype.ErrSnoozed
+	case Dead:
+		return target == ErrDead
+	case Discard:
+		return target == ErrDiscarded
+	case Retry:
+		return target == ErrRetryAfter
+	}
+	return false
 }
 
 func (o *OutcomeError) Unwrap() error { return o.Err }
@@ -93,7 +111,7 @@ func Classify(ctx context.Context, cfg Options, j *Job, err error) Outcome {
 	// with one attempt does pay, because its handler may not be safe to repeat.
 	case told == nil && !cfg.AtMostOnce && j.EffectiveLimits(&cfg).Attempts != 1 && Overloaded(err):
 		v.End, v.Delay, v.cause = Snooze, overloadDelay(j), recorder.Overloaded
-	case int(j.Failed)+1 >= j.EffectiveLimits(&cfg).Attempts:
+	case j.LastAttempt(&cfg):
 		v.End = Dead
 	case told != nil:
 		v.Delay = max(told.Delay, 0)

@@ -57,6 +57,9 @@ func (j *Job) EffectiveLimits(c *Options) Limits {
 	return Limits{cmp.Or(own.Attempts, c.MaxAttempts), cmp.Or(own.Timeout, c.Timeout)}
 }
 
+// LastAttempt reports whether a failure that counts would now kill the task.
+func (j *Job) LastAttempt(c *Options) bool { return int(j.Failed)+1 >= j.EffectiveLimits(c).Attempts }
+
 // Spec is a task to be submitted.
 type Spec struct {
 	Payload     []byte
