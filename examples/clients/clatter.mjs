@@ -146,7 +146,7 @@ export class Client {
   #closed = new AbortController();
   _noMoreWork = new AbortController();
   /** @type {Set<Session>} */
-  #sessions = new Set();
+  _sessions = new Set();
 
   /** @param {string[]} agents @param {Options} options */
   constructor(agents, options = {}) {
@@ -159,7 +159,7 @@ export class Client {
   close() {
     this.#closed.abort();
     this._noMoreWork.abort();
-    for (const session of this.#sessions) session.windDown();
+    for (const session of this._sessions) session.windDown();
   }
 
   /**
@@ -314,7 +314,7 @@ export class Client {
 
   async #open(signal = this.#closed.signal) {
     const { agent, answer } = await this.#transport.repeat('OpenSession', { ttlMs: this.#ttlMs }, { signal });
-    const session = new Session(this.#transport, agent, answer, this.#sessions);
+    const session = new Session(this.#transport, agent, answer, this);
     if (signal.aborted) session.windDown();
     return session;
   }
@@ -337,21 +337,22 @@ class Session {
   #request;
   #ttlMs;
   #intervalMs;
-  #all;
+  #client;
   #done = new AbortController();
   #noMoreWaits = new AbortController();
   /** @type {Lease | undefined} */
   #lease;
   closing = false;
 
-  /** @param {Transport} transport @param {string} agent @param {Message} opened @param {Set<Session>} all */
-  constructor(transport, agent, opened, all) {
+  /** @param {Transport} transport @param {string} agent @param {Message} opened @param {Client} client */
+  constructor(transport, agent, opened, client) {
     this.#transport = transport;
     this.#agent = agent;
     this.#request = { session: opened.session };
     this.#ttlMs = Number(opened.ttlMs);
     this.#intervalMs = Math.min(this.#ttlMs / 5, 2000); // renewals also bring the reasons to stop
-    this.#all = all.add(this);
+    this.#client = client;
+    client._sessions.add(this);
     void this.#keepAlive();
   }
 
@@ -418,7 +419,7 @@ class Session {
 
   async close() {
     this.#end();
-    this.#all.delete(this);
+    this.#client._sessions.delete(this);
     await this.#send('CloseSession', this.#request).catch(() => {}); // the session then expires
   }
 
@@ -442,7 +443,10 @@ class Session {
     let sent = renewed;
     while (await pause(sent + this.#intervalMs - performance.now(), this.#done.signal)) {
       sent = performance.now();
-      if (sent >= drain.deadline) this.#lease?._stop('closing');
+      if (drain.overdue) {
+        this.#client.close(); // a handler may be waiting for a lock
+        this.#lease?._stop('closing');
+      }
       try {
         await this.#renew();
         renewed = sent;
@@ -488,6 +492,10 @@ class Drain {
 
   get begun() {
     return this.deadline < Infinity;
+  }
+
+  get overdue() {
+    return performance.now() >= this.deadline;
   }
 
   /** @param {Client} client @param {() => Promise<void>} work */
@@ -647,7 +655,7 @@ async function attempt(handler, task, log) {
   try {
     result = await handler(task);
   } catch (error) {
-    const planned = task.reason === 'closing' || (isStop(error) && task.closing && task.reason !== 'timeout');
+    const planned = (isStop(error) || drain.overdue) && task.closing && task.reason !== 'timeout';
     if (planned) return { snoozeMs: 0 }; // a planned stop uses no attempt
     if (error instanceof Snooze) return { snoozeMs: error.ms };
     if (error instanceof Dead) return { dead: brief(error.message) };

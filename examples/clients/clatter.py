@@ -370,8 +370,10 @@ class _Session:
         renewed = sent = time.monotonic()
         while not self._done.wait(sent + self._interval - time.monotonic()):
             sent = time.monotonic()
-            if sent >= _drain.deadline and (lease := self._lease):
-                lease._stop("closing")
+            if _drain.overdue:
+                self._client.close()  # a handler may be waiting for a lock
+                if lease := self._lease:
+                    lease._stop("closing")
             try:
                 self._renew()
                 renewed = sent
@@ -418,6 +420,10 @@ class _Drain:
     @property
     def begun(self) -> bool:
         return self.deadline < math.inf
+
+    @property
+    def overdue(self) -> bool:
+        return time.monotonic() >= self.deadline
 
     def install(self) -> None:
         if signal.getsignal(signal.SIGTERM) == signal.SIG_DFL and not self.begun:
@@ -587,7 +593,7 @@ def _attempt(handler: Callable[[Task], object], task: Task) -> Message:
 
 
 def _failure(task: Task, error: Exception) -> Message:
-    if task.reason == "closing" or (isinstance(error, Stopped) and task.closing and task.reason != "timeout"):
+    if (isinstance(error, Stopped) or _drain.overdue) and task.closing and task.reason != "timeout":
         return {"snoozeMs": 0}  # a planned stop uses no attempt
     if isinstance(error, Snooze):
         return {"snoozeMs": error.ms}

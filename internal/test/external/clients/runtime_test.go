@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/proc"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 // script runs code that has a client of the agent.
@@ -65,6 +66,39 @@ func TestSIGTERMStillEndsAProgramThatDoesMoreThanWork(t *testing.T) {
 			p, next := l.script(t, a, code)
 			require.Equal(t, "up", next())
 			require.ErrorContains(t, p.Stop(syscall.SIGTERM), "terminated")
+		}
+	})
+}
+
+func TestADrainHandsBackTasksThatWaitForALock(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		ctx, a := limited(t), startAgent(t)
+		n := join(t, a)
+		_, err := n.Mutex("taken").Lock(ctx)
+		require.NoError(t, err)
+		q, err := workqueue.Open[map[string]int](n, "q", workqueue.Config{})
+		require.NoError(t, err)
+		p, next := l.script(t, a, map[string]string{
+			"py": `
+def handle(task):
+    print("waits")
+    with client.lock("taken", **task.payload): pass
+threading.Thread(target=client.work, args=("q", handle)).start()
+client.work("q", handle)`,
+			"js": `
+const handle = (task) => (console.log('waits'), client.lock('taken', () => {}, task.payload));
+await Promise.all([client.work('q', handle), client.work('q', handle)]);`,
+		}[l.name])
+		lockOptions := []map[string]int{{}, {"waitMs": 3_600_000}}
+		for _, options := range lockOptions {
+			_, err := q.Submit(ctx, options, workqueue.MaxAttempts(1))
+			require.NoError(t, err)
+			require.Equal(t, "waits", next())
+		}
+		require.NoError(t, p.Stop(syscall.SIGTERM))
+		for range lockOptions {
+			_, err := q.Reserve(ctx, longTTL)
+			require.NoError(t, err)
 		}
 	})
 }
