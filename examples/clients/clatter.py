@@ -84,7 +84,9 @@ class Lease:
     @property
     def valid(self) -> bool:
         """Whether nobody else can have it at this moment. Once it is false, it stays false."""
-        if time.monotonic() >= self._deadline:
+        if self._session.inherited:  # the parent may give it back at any time
+            self._end("lost")
+        elif time.monotonic() >= self._deadline:
             self._end("expired")
         return not self._ended
 

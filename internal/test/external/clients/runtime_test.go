@@ -38,6 +38,20 @@ print(client.call("WaitTask", queue="q", id=id, waitMs=60000)["resultJson"])`)
 	require.Equal(t, `"parent"`, next())
 }
 
+func TestAForkedChildDoesNotRelyOnALockThatItsParentHasFreed(t *testing.T) {
+	t.Parallel()
+	_, next := languages[0].script(t, startAgent(t), `
+freed, tell = os.pipe()
+with client.lock("l") as hold:
+    if os.fork() == 0:
+        os.read(freed, 1)
+        print(hold.valid, hold.reason or "none")
+        os._exit(0)
+os.write(tell, b"x")
+os.wait()`)
+	require.Equal(t, "False lost", next())
+}
+
 func TestPythonRefusesAsyncFunctionsWithoutUsingAnAttempt(t *testing.T) {
 	t.Parallel()
 	_, next := languages[0].script(t, startAgent(t), `
