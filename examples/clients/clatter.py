@@ -17,14 +17,18 @@ import time
 import uuid
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext, suppress
+from functools import wraps
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import Any
+from types import TracebackType
+from typing import Any, ParamSpec, TypeVar
 from urllib.parse import urlsplit
 
 Message = dict[str, Any]  # a request or an answer, with the JSON names of clatter.proto
 TLS = ssl.SSLContext | Callable[[], ssl.SSLContext] | None  # a function is called for each connection
 log = logging.getLogger("clatter")
+_P = ParamSpec("_P")
+_R = TypeVar("_R")
 
 _SILENCE = 15.0  # an agent answers within 10 s, and a watch shows a sign of life every 2 s
 _PATIENCE = 30.0  # for repeats; the cluster remembers a request ID for at least a minute
@@ -172,10 +176,13 @@ class Client:
         """Add a task and return its ID. The options are fields of SubmitTaskRequest."""
         return str(self.call("SubmitTask", queue=queue, payloadJson=_encode(payload), **options)["id"])
 
-    @contextmanager
-    def lock(self, name: str, **options: Any) -> Iterator[Lease]:
+    def lock(self, name: str, **options: Any) -> _Block:
         """Hold a lock during a with block, which raises Stopped if the lock did not last to its end."""
-        with self._hold("Lock", {"name": name, **options}) as hold:
+        return _Block(lambda: self._lock({"name": name, **options}))
+
+    @contextmanager
+    def _lock(self, request: Message) -> Iterator[Lease]:
+        with self._hold("Lock", request) as hold:
             yield hold
             if not hold.valid:
                 raise Stopped(hold.reason)
@@ -264,6 +271,33 @@ class Client:
                     yield hold
                     return
         raise Stopped("closing")
+
+
+class _Block:
+    """A with block that can also decorate a function, unless that would return before it has run."""
+
+    def __init__(self, make: Callable[[], AbstractContextManager[Lease]]) -> None:
+        self._make, self._block = make, make()
+
+    def __enter__(self) -> Lease:
+        return self._block.__enter__()
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self._block.__exit__(kind, error, trace)
+
+    def __call__(self, run: Callable[_P, _R]) -> Callable[_P, _R]:
+        _require_plain(run)
+
+        @wraps(run)
+        def locked(*args: _P.args, **kwargs: _P.kwargs) -> _R:
+            with self._make():
+                result = run(*args, **kwargs)
+                _require_plain_result(result)
+                return result
+
+        return locked
 
 
 class _Session:

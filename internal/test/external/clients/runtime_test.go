@@ -67,6 +67,26 @@ client.work("q", lambda task: print(task.payload))`)
 	require.Equal(t, "refused refused refused refused ran", next())
 }
 
+func TestAPythonLockDecoratesOnlyPlainFunctions(t *testing.T) {
+	t.Parallel()
+	_, next := languages[0].script(t, startAgent(t), `
+async def later(): pass
+def taken(word):
+    try:
+        with client.lock("m", waitMs=0):
+            return "free"
+    except Exception:
+        return word
+for use in (lambda: client.lock("m")(later), client.lock("m")(lambda: later())):
+    try:
+        use()
+    except TypeError:
+        print("refused", end=" ")
+locked = client.lock("m")(taken)
+print(locked("held"), locked("again"), taken("held"))`)
+	require.Equal(t, "refused refused held again free", next())
+}
+
 func TestSIGTERMStillEndsAProgramThatDoesMoreThanWork(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		a := startAgent(t)
