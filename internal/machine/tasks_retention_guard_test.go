@@ -23,6 +23,12 @@ func (r *timedRig) declareRetentions(d time.Duration, rank uint64) uint64 {
 	return change.Rank
 }
 
+// retentions returns those of results and of dead tasks that are in force.
+func (r *timedRig) retentions() [2]time.Duration {
+	s := r.stats("q").Settings
+	return [2]time.Duration{time.Duration(s.Retention), time.Duration(s.DeadRetention)}
+}
+
 func TestOnlyANewProcessShortensARetention(t *testing.T) {
 	t.Parallel()
 	r := newTimedRig(t, version.Fifth)
@@ -55,6 +61,31 @@ func TestOnlyANewProcessShortensARetention(t *testing.T) {
 	inForce(time.Minute, "its departure")
 	r.declareRetentions(time.Second, newest)
 	inForce(time.Second, "its return")
+}
+
+func TestARunningProcessSetsTheRetentionsOfAQueueThatWasDeleted(t *testing.T) {
+	t.Parallel()
+	for _, v := range []uint64{version.Fourth, version.Fifth} {
+		r := newTimedRig(t, v)
+		rank := r.declareRetentions(time.Minute, 0)
+		require.Equal(t, command.OK, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}).Code)
+		r.declareRetentions(0, 0)
+		r.declareRetentions(time.Minute, rank)
+		require.Equal(t, [2]time.Duration{time.Minute, 2 * time.Minute}, r.retentions(), "version %d", v)
+	}
+}
+
+func TestAnOlderProcessDoesNotShortenARetentionThatAnotherHasBroughtBack(t *testing.T) {
+	t.Parallel()
+	const long = 30 * 24 * time.Hour
+	r := newTimedRig(t, version.Fifth)
+	older, newer := r.declareRetentions(time.Minute, 0), r.declareRetentions(long, 0)
+	require.Equal(t, command.OK, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}).Code)
+	r.declareRetentions(time.Minute, older)
+	r.declareRetentions(long, newer)
+	r.loseSession()
+	r.declareRetentions(time.Minute, older)
+	require.Equal(t, [2]time.Duration{long, 2 * long}, r.retentions())
 }
 
 func TestDeadTasksAgeOnlyWhileTheClusterRuns(t *testing.T) {

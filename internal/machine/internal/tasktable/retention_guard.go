@@ -10,8 +10,7 @@ const setRetentions = command.SetRetention | command.SetDeadRetention
 
 // retentionGuard keeps partitions and outages from erasing the finished tasks of a queue, from version 5 on.
 type retentionGuard struct {
-	// chosen has the retentions of results and dead tasks that a new process has set last. Before one
-	// does, it has those that were in force at the first change, and 0 until then.
+	// chosen has the retentions of results and dead tasks that a new process has set last, or 0.
 	chosen [letterPool + 1]uint64
 
 	// outages is the real time that did not age dead tasks. Their extras.at is real time minus this.
@@ -27,19 +26,19 @@ func (g *retentionGuard) Fields(k *codec.Coder) {
 // guardRetentions undoes each shortening in next that nobody has asked for. declared has the settings of
 // the declaration that causes the change, if there is one. A new process may shorten what it sets. One
 // that returns may only bring back what was chosen last, because a newer process may still be cut off.
+// If nothing was chosen, as in a queue that was deleted and created again, it may only replace a default.
 func (q *queue) guardRetentions(next *command.QueueSettings, declared command.Setting, returning bool) {
 	if declared&command.SetRetention != 0 && q.settings.DeadRetention == 0 && next.DeadRetention == 0 {
 		declared |= command.SetDeadRetention // its default follows Retention
 	}
 	fields := [...]*uint64{resultPool: &next.Retention, letterPool: &next.DeadRetention}
+	isDefault := [...]bool{resultPool: q.settings.Retention == defaultRetention, letterPool: q.settings.DeadRetention == 0}
 	for pool, setting := range [...]command.Setting{resultPool: command.SetRetention, letterPool: command.SetDeadRetention} {
 		least, chosen := q.retention(pool), &q.guard.chosen[pool]
 		if declared&setting != 0 && !returning {
 			*chosen = retentionOf(next, pool)
-		} else if *chosen == 0 {
-			*chosen = least
 		}
-		if declared&setting != 0 {
+		if declared&setting != 0 && (*chosen != 0 || isDefault[pool]) {
 			least = min(least, *chosen)
 		}
 		if retentionOf(next, pool) < least {
