@@ -79,7 +79,7 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	}
 	defer close(d.done)
 	if n.engine.LocalState().LeftBehind() { // it may have the last copy, and a rollout stops unready nodes first
-		n.saveAside()
+		n.keepState("", nil) // the store may hang, so it is left to the final backup, which obeys ctx
 	}
 	var cancelled error
 	if ctx.Err() != nil { // mostly the one that the signal to stop has ended

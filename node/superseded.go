@@ -35,16 +35,15 @@ func (c *Config) callWindow() time.Duration {
 // holds have ended.
 func (n *Node) saveSuperseded() {
 	if n.engine != nil && n.superseded().Err() != nil && n.engine.LocalState().Standing().HasState {
-		n.saveAside()
+		ctx, cancel := context.WithTimeout(context.Background(), n.departure.timeout)
+		defer cancel()
+		n.keepState(n.backups.SaveAside(ctx))
 	}
 }
 
-// saveAside saves a state whose place another cluster has taken: in the backup store if that works, and
-// otherwise in a temporary file.
-func (n *Node) saveAside() {
-	ctx, cancel := context.WithTimeout(context.Background(), n.departure.timeout)
-	defer cancel()
-	where, storeErr := n.backups.SaveAside(ctx)
+// keepState logs where a state was saved whose place another cluster has taken. If where is "", the store does
+// not have it, and it first saves the state in a temporary file.
+func (n *Node) keepState(where string, storeErr error) {
 	var err error
 	if where == "" {
 		where, err = n.backups.SaveToTemp(context.Background(), n.engine.LocalState(), n.cluster, n.name)

@@ -323,3 +323,21 @@ func TestATrialOfTheSameGenerationIsNeverRestored(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplicaThatWasLeftBehindLeavesInTimeWhileItsStoreHangs(t *testing.T) {
+	production(t, setup{size: 3}, func(f *fleet, prod []*pod) {
+		f.bucket.inject(storeFault{failure: hangs, addrs: addresses(prod), until: time.Now().Add(time.Hour)})
+		f.stop(sigkill, prod[1:]...)
+		next := f.elsewhere(f.bucket)
+		f.net.Heal()
+		next[0].seeds.set(prod[0].addr, true)
+		time.Sleep(mergeTime)
+		require.ErrorContains(f.t, prod[0].ready(), rescueAdvice)
+
+		proc, began := prod[0].process.Load(), time.Now()
+		proc.dismissed.Store(true)
+		require.ErrorContains(f.t, proc.Leave(f.within(3*time.Second)), "save the final backup")
+		require.Less(f.t, time.Since(began), 5*time.Second)
+		require.True(f.t, f.logged("clatter-conflict-"))
+	})
+}
