@@ -341,3 +341,17 @@ func TestAReplicaThatWasLeftBehindLeavesInTimeWhileItsStoreHangs(t *testing.T) {
 		require.True(f.t, f.logged("clatter-conflict-"))
 	})
 }
+
+func TestAClusterWhoseStoreWasRemovedGivesWayToItsSuccessor(t *testing.T) {
+	production(t, setup{size: 3}, func(f *fleet, _ []*pod) {
+		f.store = false
+		require.NoError(f.t, f.deploy())
+		f.net.Partition(addresses(f.pods[:2]), addresses(f.pods[2:]))
+		time.Sleep(15 * time.Second)
+		require.NoError(f.t, f.pods[2].process.Load().Admin().ResetVoters(f.within(time.Minute)))
+		f.write(f.pods[2], "new")
+		f.write(f.pods[0], "lost")
+		f.requireSuperseded(f.pods[:2], f.net.Heal)
+		f.requireValue("new", f.pods...)
+	})
+}
