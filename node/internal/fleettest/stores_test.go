@@ -355,3 +355,30 @@ func TestAClusterWhoseStoreWasRemovedGivesWayToItsSuccessor(t *testing.T) {
 		f.requireValue("new", f.pods...)
 	})
 }
+
+func TestATransferToANodeWithANewKeyEndsAPauseOnAllReplicas(t *testing.T) {
+	production(t, setup{size: 3}, func(f *fleet, prod []*pod) {
+		leader := f.leader()[0]
+		f.cutFromStore(time.Hour, prod...)
+		f.write(leader, "unsaved")
+		stray := f.elsewhere(f.bucket)
+		f.net.Heal()
+		stray[0].seeds.set(leader.addr, true)
+		time.Sleep(mergeTime)
+		f.stop(sigkill, stray...)
+		f.bucket.moveAway("00000002-")
+		next := f.start(f.newSpecs(1, false)...)[0]
+		f.roles(1)
+		time.Sleep(time.Second)
+		require.ErrorContains(f.t, next.ready(), forming.Paused)
+
+		admin := next.process.Load().Admin()
+		require.NoError(f.t, admin.Promote(f.within(time.Minute), next.name))
+		require.NoError(f.t, admin.Transfer(f.within(time.Minute), next.name))
+		f.requireValue("unsaved", f.pods...)
+		time.Sleep(time.Second)
+		require.NoError(f.t, admin.Transfer(f.within(time.Minute), leader.name))
+		time.Sleep(time.Second)
+		require.NoError(f.t, leader.ready())
+	})
+}
