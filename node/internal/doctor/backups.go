@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -34,6 +36,17 @@ func (e *examination) suspension() string {
 		}
 	}
 	return ""
+}
+
+// suspensionAdvice is for the reason that suspension returns. A paused cluster may give way as soon as it can read
+// the store, so its access comes last. Unlike a strict one, it does not move the leadership by itself.
+func (e *examination) suspensionAdvice(why string) string {
+	if strings.HasPrefix(why, forming.Paused) {
+		return "Keep the nodes running, and run " + e.saveBackup() + ". If the later cluster is unwanted, stop it and move the files of its generation away. " +
+			"Only then restore the voters' access to the backup store. If only new nodes have access, promote one of them, and make it the leader as 'clatter voters transfer --help' describes."
+	}
+	return "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself. " +
+		"If only new nodes have access, promote one of them as 'clatter voters promote --help' describes, and stop an old node. If another cluster owns the store, follow the finding about that."
 }
 
 // conflict says which other cluster has used the backup folder, or returns "".

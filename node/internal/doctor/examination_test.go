@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -142,4 +143,14 @@ func TestDoctorPutsErrorsFirstAndLimitsRepeats(t *testing.T) {
 	require.Len(t, findings, maxRepeats+1)
 	require.Contains(t, findings[maxRepeats-1].Problem, "15 more like this")
 	require.Equal(t, Note, findings[maxRepeats].Severity)
+}
+
+// A paused cluster that regains its store first may give way, and lose its last writes.
+func TestDoctorSavesAPausedStateBeforeItRestoresAccessToTheStore(t *testing.T) {
+	t.Parallel()
+	e := healthyExamination()
+	e.NoQuorum, withBackups(e, 4, 0).Suspended = consensus.ErrNoQuorum, forming.Paused+" (generation 2)"
+	findings := e.diagnose()
+	require.Len(t, findings, 1)
+	require.Regexp(t, `backup save --stale.*move.*access to the backup store.*voters transfer`, findings[0].Action)
 }

@@ -21,9 +21,7 @@ func (e *examination) checkQuorum() {
 		return
 	}
 	if why := e.suspension(); why != "" {
-		e.report(Error, "claim", "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself. "+
-			"If only new nodes have access, promote one of them as 'clatter voters promote --help' describes, and stop an old node. If another cluster owns the store, follow the finding about that.",
-			"All calls wait: %s.", hidden(why))
+		e.report(Error, "claim", e.suspensionAdvice(why), "All calls wait: %s.", hidden(why))
 		return
 	}
 	says, led := "", ""
