@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -48,6 +49,8 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 	})
 	ticket, withdraw := forwarded.TableOf(h.group.keeper.Cluster).Offer(ctx, to.node)
 	defer withdraw()
+	// The proxy clears the headers of this node's middleware whenever the owner sends an informational status.
+	own := maps.Clone(w.Header())
 	var attempts atomic.Int32 // a transport may connect again after it has sent the request
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { attempts.Add(1) }}
 	proxy := httputil.ReverseProxy{
@@ -56,6 +59,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			if res.StatusCode == http.StatusServiceUnavailable && attempts.Load() > 1 {
 				return errRepeated
 			}
+			maps.Copy(w.Header(), own)
 			dropRepeated(w.Header(), res.Header)
 			if res.StatusCode != http.StatusSwitchingProtocols {
 				keepBody(res.Header)
@@ -91,6 +95,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			h.group.warn("cannot forward a request to the owner of its shard", err)
+			maps.Copy(w.Header(), own)
 			keepBody(w.Header())
 			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && attempts.Load() == 0 {
 				unavailable(w)
@@ -110,7 +115,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			breakConnection(w)
 		}
 	}()
-	proxy.ServeHTTP(unflushed{w}, out)
+	proxy.ServeHTTP(proxyWriter{w}, out)
 	aborted = false
 }
 
@@ -166,12 +171,21 @@ func (b *forwardedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// unflushed ignores the proxy's flushes, which come from another goroutine than those of flushingBody.
-type unflushed struct{ http.ResponseWriter }
+// proxyWriter is the ResponseWriter of the proxy.
+type proxyWriter struct{ http.ResponseWriter }
 
-func (unflushed) FlushError() error { return nil }
+// FlushError ignores the proxy's flushes, which come from another goroutine than those of flushingBody.
+func (proxyWriter) FlushError() error { return nil }
 
-func (w unflushed) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+// WriteHeader drops the owner's 100 Continue, which middleware could take for the final status. This node's
+// server sends its own when the body is read.
+func (w proxyWriter) WriteHeader(status int) {
+	if status != http.StatusContinue {
+		w.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (w proxyWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // flushingBody is the body of an owner's response. It passes on what it has read before it waits for more.
 // The proxy would do that only for a response of unknown length.
