@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"compress/gzip"
 	"io"
 	"net/http"
 	"strings"
@@ -68,6 +69,41 @@ func TestAnUploadThatExpectsContinueGetsTheSameAnswerThroughEveryNode(t *testing
 			require.Equal(f, http.StatusCreated, res.StatusCode)
 			require.Contains(f, res.Header["Via"], webAddr(node))
 			require.Equal(f, "order", body)
+		}
+	})
+}
+
+type gzipped struct {
+	http.ResponseWriter
+	zip *gzip.Writer
+}
+
+func (w gzipped) Write(b []byte) (int, error) { return w.zip.Write(b) }
+
+func compress(_ int, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Accept-Encoding") == "gzip" {
+			w.Header().Set("Content-Encoding", "gzip")
+			zip := gzip.NewWriter(w)
+			defer func() { _ = zip.Close() }()
+			w = gzipped{w, zip}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func TestACompressedResponseIsWholeThroughEveryNode(t *testing.T) {
+	behind(t, compress, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Hints") != "" {
+			w.WriteHeader(http.StatusEarlyHints)
+		}
+		createOrder(w, r)
+	}, func(f *fleet, w *web) {
+		for _, header := range []http.Header{{}, {"Hints": {"1"}}} {
+			for node := range 2 {
+				_, body := upload(f, w, node, header)
+				require.Equal(f, "order", body)
+			}
 		}
 	})
 }

@@ -51,7 +51,8 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 	defer withdraw()
 	// The proxy clears the headers of this node's middleware whenever the owner sends an informational status.
 	own := maps.Clone(w.Header())
-	var attempts atomic.Int32 // a transport may connect again after it has sent the request
+	compressed := own.Get("Content-Encoding") != "" // by a middleware on this node
+	var attempts atomic.Int32                       // a transport may connect again after it has sent the request
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { attempts.Add(1) }}
 	proxy := httputil.ReverseProxy{
 		Transport: h.transport,
@@ -61,6 +62,9 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			}
 			maps.Copy(w.Header(), own)
 			dropRepeated(w.Header(), res.Header)
+			if compressed {
+				res.Header.Del("Content-Length")
+			}
 			if res.StatusCode != http.StatusSwitchingProtocols {
 				keepBody(res.Header)
 				res.Body = &flushingBody{ReadCloser: res.Body, client: control, due: res.ContentLength < 0}
@@ -89,7 +93,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			if p.Out.Header.Del(forwarded.Header); ticket != "" {
 				p.Out.Header.Set(forwarded.Header, ticket)
 			}
-			if w.Header().Get("Content-Encoding") != "" { // a middleware on this node compresses the response
+			if compressed {
 				p.Out.Header.Set("Accept-Encoding", "identity")
 			}
 		},
