@@ -107,3 +107,15 @@ func TestACompressedResponseIsWholeThroughEveryNode(t *testing.T) {
 		}
 	})
 }
+
+// A handler that passed the mark on would make any other group refuse to forward the request.
+func TestAHandlerDoesNotSeeTheMarkOfAForwardedRequest(t *testing.T) {
+	behind(t, func(_ int, next http.Handler) http.Handler { return next }, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, r.Header.Get("Clatter-Shard-Forwarded"))
+	}, func(f *fleet, w *web) {
+		for node := range 2 {
+			_, mark := upload(f, w, node, http.Header{})
+			require.Empty(f, mark)
+		}
+	})
+}

@@ -76,15 +76,23 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.group.warn("cannot route a request to the owner of its shard", err)
 		unavailable(w)
 	case to.local != nil:
-		if r.Header.Get(forwarded.Header) != "" { // the first node has not run the middleware inside next
-			r = r.WithContext(r.Context())
-			r.Header = r.Header.Clone()
-			r.Header.Del(forwarded.Header)
-		}
-		to.local.serve(w, r, h.next)
+		to.local.serve(w, withoutForwardingHeaders(r), h.next)
 	default:
 		h.forward(w, r, to)
 	}
+}
+
+// withoutForwardingHeaders returns the request for next. The first node has not run the middleware inside
+// next, and a group to which next passes the request on must be free to forward it.
+func withoutForwardingHeaders(r *http.Request) *http.Request {
+	if r.Header.Get(forwardedHeader) == "" && r.Header.Get(forwarded.Header) == "" {
+		return r
+	}
+	r = r.WithContext(r.Context())
+	r.Header = maps.Clone(r.Header)
+	r.Header.Del(forwardedHeader)
+	r.Header.Del(forwarded.Header)
+	return r
 }
 
 // unavailable answers a request that no owner has handled.
