@@ -108,3 +108,21 @@ func TestAnAbandonedStaleReadDoesNotMoveWatches(t *testing.T) {
 		require.Equal(t, before, reader.Source())
 	})
 }
+
+func TestStaleReadsWithShortDeadlinesLeaveAVoterThatIsDown(t *testing.T) {
+	withOutsider(t, func(t *testing.T, c *enginetest.Cluster, outsider *enginetest.Node) {
+		read := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			_, err := outsider.Engine.Client().QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: "k"}, protocol.Staleness{MaxAge: time.Minute})
+			return err
+		}
+		for _, voter := range c.Nodes[:3] {
+			c.CutPair(outsider, voter)
+			_ = read() // it may time out
+			require.NoError(t, read())
+			c.Net.Heal()
+			time.Sleep(10 * time.Second)
+		}
+	})
+}

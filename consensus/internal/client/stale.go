@@ -77,6 +77,9 @@ func (c *Client) askAround(ctx context.Context, req []byte) (protocol.StaleRead,
 				break
 			}
 			c.glances.CompareAndSwap(at, at+1) // whoever answers is asked first the next time
+			if ctx.Err() != nil {
+				break // a full round would end at the silent voter again
+			}
 		}
 		if p.heard {
 			return p.best, nil
