@@ -26,7 +26,7 @@ import (
 // exchange of states gets the other side's table and tells it nothing.
 var errObserver = errors.New("an observer does not gossip")
 
-// Observe returns a List that shows the members without becoming one. It is for short-lived tools:
+// Observe returns a List that shows the members without becoming one. It is for clients and tools:
 // no member learns of it, so it causes no events, and it may end in any way without being missed.
 //
 // The List copies the view of one member, and changes to another when that one stops answering. If
@@ -77,6 +77,10 @@ type observer struct {
 	seeker seeker // for its sources
 	wire   *transport.Transport
 
+	// anyVersion is set once a search has found no seed. The IP version of this node's address was then
+	// only a guess, and its socket may reach both.
+	anyVersion bool
+
 	mu       sync.Mutex                // guards what follows
 	met      map[netip.AddrPort]string // who answered at an address, until exchange takes it
 	gossiped []*entry                  // the table that the last exchange brought
@@ -119,7 +123,12 @@ func (o *observer) run(ctx context.Context, tried func()) {
 // search calls seeds and known members at once, and yields those that answer, the fastest first.
 func (o *observer) search(ctx context.Context) func(func(informant) bool) {
 	l := o.seeker.list
-	seeds, _ := askAll(ctx, o.seeker.sources, l.self.Addr) // SeedError has the problems
+	own := l.self.Addr
+	if o.anyVersion {
+		own = netip.AddrPort{}
+	}
+	seeds, _ := askAll(ctx, o.seeker.sources, own) // SeedError has the problems
+	o.anyVersion = o.anyVersion || len(seeds) == 0 && len(l.Peers()) == 0
 	o.seeker.reportSeeds()
 	l.setSeeds(seeds, time.Time{})
 	var known []netip.AddrPort

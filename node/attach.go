@@ -56,7 +56,7 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 // openTransport opens the sockets of a checked configuration, and reloads its secret and certificate files
 // until stop closes the transport. wire has the fields that do not come from c. See advertised for derived.
 func (c *Config) openTransport(ctx context.Context, env seam.Env, wire transport.Config, secrets *secretfile.Set, files *conffile.Files, derived *hostaddr.Choice, gateway bool) (t *transport.Transport, stop func() error, err error) {
-	if wire.Conn, wire.TCP, err = c.listen(ctx, env); err != nil {
+	if wire.Conn, wire.TCP, err = c.listen(env); err != nil {
 		return nil, nil, fmt.Errorf("listen on %s: %w", c.Listen, err)
 	}
 	if wire.Advertise, err = c.advertised(ctx, wire.Conn, derived); err != nil {

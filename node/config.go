@@ -126,6 +126,17 @@ type Config struct {
 	// NonVoter keeps the node from voting and from founding. Default false.
 	NonVoter bool
 
+	// ClientOnly makes a node that uses the cluster without becoming a member, as a web server or a script
+	// does. It only dials out, so it works behind a NAT. It needs Join or Discover, and cannot use "lan://".
+	// Running tasks, volatile queues, registering services, owning shards and serving as a gateway return
+	// [consensus.ErrInvalid].
+	//
+	// A worker's configuration works: Dir, Listen, Advertise, Expect and Backups are ignored, and Name,
+	// by default "client", gets a dash and a random suffix. With TLS the certificate gives the name, so
+	// each running client needs its own. Upgrade clients before members; see docs/submitting.md.
+	// Default false.
+	ClientOnly bool
+
 	// Zone is the failure domain. Voters are spread over zones. At most 32 bytes. Default "".
 	Zone string
 
@@ -308,6 +319,9 @@ func (c *Config) check() error {
 	}
 	if c.TCP > TCPAlways {
 		bad("TCP", "%v: use TCPOff, TCPAccept or TCPAlways", c.TCP)
+	}
+	if c.ClientOnly {
+		c.checkClient(bad)
 	}
 	c.checkAddresses(bad)
 	c.checkSecret(bad)

@@ -18,7 +18,11 @@ type observed struct {
 	lag.Delays
 	hooks    *hooks.Set
 	forwards *forwarded.Table
+	client   bool
 }
+
+// ClientOnly lets packages shard and service refuse what needs a member.
+func (o *observed) ClientOnly() bool { return o.client }
 
 // Forwarded serves [forwarded.TableOf].
 func (o *observed) Forwarded() *forwarded.Table { return o.forwards }

@@ -21,7 +21,7 @@ type departure struct {
 	log      *slog.Logger
 	election time.Duration // outlasts a change of leader
 	timeout  time.Duration // Config.LeaveTimeout
-	observer bool          // the node is not a member, and has nothing to tell the leader
+	observer bool          // Config.ClientOnly: the node has nothing to tell the leader
 
 	begun atomic.Bool
 	done  chan struct{}
@@ -30,6 +30,7 @@ type departure struct {
 
 func (d *departure) init(cfg Config) {
 	d.log, d.election, d.timeout, d.done = cfg.Logger, cfg.Pace.leastTTL(), cfg.LeaveTimeout, make(chan struct{})
+	d.observer = cfg.ClientOnly
 }
 
 // errQuorumGone is why a Leave stops waiting for the cluster.
@@ -252,10 +253,13 @@ func (n *Node) isClosed() bool {
 //
 // The node is closed whatever the result. After an error it may still be a voter, so keep its
 // directory. A [*consensus.SeatError] says why and what to do: there is no quorum, or it is the last
-// voter and other members still run. After Close the error is [consensus.ErrClosed].
+// voter and other members still run. After Close the error is [consensus.ErrClosed]. On a client it is Leave.
 func (n *Node) Decommission(ctx context.Context) error {
 	if n.isClosed() {
 		return fmt.Errorf("decommission node %s: %w: call Admin.Remove on another node", n.name, consensus.ErrClosed)
+	}
+	if n.departure.observer {
+		return n.Leave(ctx)
 	}
 	n.engine.BeginLeave(true) // also if a Leave is under way
 	n.audit(ctx, audit.Decommission, n.name)

@@ -44,7 +44,7 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// Node is one member of a cluster.
+// Node is one member of a cluster, or with [Config].ClientOnly a client of one.
 type Node struct {
 	name    string
 	cluster string
@@ -96,12 +96,18 @@ type Node struct {
 // errors: [ErrDirInUse], [ErrNameTaken], an address that cannot be listened on, and
 // a damaged log or snapshot, with its file and offset: it is never served from.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
+	env := seam.From(ctx)
+	if cfg.ClientOnly {
+		cfg = cfg.asClient(env)
+	}
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
 	cfg.warnOfLiteralPaths()
-	env := seam.From(ctx)
+	if cfg.ClientOnly && env.Listen == nil {
+		cfg.chooseClientAddress(ctx)
+	}
 	if env.FS == nil {
 		env.FS = vfs.OS()
 	}
@@ -162,7 +168,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	if err != nil {
 		return err
 	}
-	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces}
+	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces, Client: cfg.ClientOnly}
 	var advertised hostaddr.Choice
 	if n.wire, n.closeWire, err = cfg.openTransport(ctx, env, wire, n.secrets, &n.host.Files, &advertised, false); err != nil {
 		return err
@@ -174,8 +180,8 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		n.wire.SetVersions(version.First, env.BuildLevel)
 	}
 	startMembers := membership.Start
-	if observe := operator.Observer(ctx); observe != nil {
-		startMembers, n.departure.observer, id.Again = observe, true, false
+	if cfg.ClientOnly {
+		startMembers, id.Again = operator.Observer(ctx), false
 	}
 	n.members, err = startMembers(ctx, membership.Config{
 		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, TraceSeeds: true, Pace: cfg.Pace.gossip(),
@@ -195,14 +201,14 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
 	others := peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}
-	n.host.Forwarded = forwarded.NewTable(others)
-	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks, n.host.Forwarded}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
+	n.host.Forwarded = forwarded.NewTable(others, cfg.ClientOnly)
+	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks, n.host.Forwarded, cfg.ClientOnly}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.Again {
 		n.succeed(cfg.Logger)
 	}
 	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
 		Ledger: ledger.Ledger{Keeper: n.sessions}, Peers: others, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
-		LeastLease: cfg.Pace.leastTTL(),
+		LeastLease: cfg.Pace.leastTTL(), ClientOnly: cfg.ClientOnly,
 	})
 	n.offer(cfg, env)
 	n.host.ClusterVersion = n.clusterVersion
@@ -248,7 +254,7 @@ var ErrDirInUse = datadir.ErrInUse
 // in, and [Node.Ready] says so, with the address of the first, when its ctx ends.
 var ErrNameTaken = datadir.ErrNameTaken
 
-// ErrRefused reports that the nodes this one was to join do not let it in.
+// ErrRefused reports that the nodes this one was to join do not let it in, or have too many clients.
 var ErrRefused = errors.New("refused")
 
 // ErrClusterConflict reports that this node's directory belongs to another cluster than the nodes
@@ -280,6 +286,9 @@ func (n *Node) barred(in bool, strangers []string) error {
 	}
 	if old := n.wire.TooOld(); old != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, old)
+	}
+	if full := n.wire.ClientLimit(); full != nil {
+		return fmt.Errorf("%w: %w", ErrRefused, full)
 	}
 	others := n.members.Foreign()
 	if in { // it only lacks a quorum, unless those who were with it have changed their secret meanwhile
@@ -353,7 +362,7 @@ func (n *Node) Name() string { return n.name }
 // Addr returns the host:port that peers dial.
 func (n *Node) Addr() string { return n.wire.Self().Addr.String() }
 
-// Members yields the members that this node knows of, itself included, by name:
+// Members yields the members that this node knows of, by name, and itself unless it is a client:
 // alive and leaving ones, and failed ones until they are forgotten. It is gossip:
 // other nodes may see it otherwise for a while.
 func (n *Node) Members() iter.Seq[membership.Member] { return n.members.Members() }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"strconv"
@@ -9,7 +8,6 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node/internal/hostaddr"
-	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -21,7 +19,7 @@ const (
 	// TCPOff opens no TCP port.
 	TCPOff TCPMode = iota
 	// TCPAccept also listens on TCP at Listen, and relays between authenticated callers and members, so
-	// that the command line works through one tunnel. The node reaches its peers over UDP.
+	// that clients and the command line work through one tunnel. The node reaches its peers over UDP.
 	TCPAccept
 	// TCPAlways is TCPAccept, and the node reaches its peers over TCP, so none of them may have TCPOff.
 	TCPAlways
@@ -48,14 +46,14 @@ func (m *TCPMode) UnmarshalText(text []byte) (err error) {
 const portTries = 16
 
 // listen opens the node's sockets. A simulated network has no TCP.
-func (c *Config) listen(ctx context.Context, env seam.Env) (net.PacketConn, transport.TCP, error) {
+func (c *Config) listen(env seam.Env) (net.PacketConn, transport.TCP, error) {
 	host, port, _ := address.HostPort(c.Listen) // checked before
 	for try := 1; ; try++ {
 		conn, err := env.Listen(c.Listen)
 		if _, isUDP := conn.(*net.UDPConn); err != nil || !isUDP || c.TCP == TCPOff {
 			return conn, transport.TCP{}, err
 		}
-		tcp := transport.TCP{Dial: c.TCP == TCPAlways, Relayed: operator.Observer(ctx) != nil}
+		tcp := transport.TCP{Dial: c.TCP == TCPAlways, Relayed: c.ClientOnly}
 		if tcp.Relayed {
 			return conn, tcp, nil
 		}

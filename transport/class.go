@@ -4,7 +4,8 @@ import "fmt"
 
 // Class is what a stream is for. It is the first byte of the stream, and decides on
 // which connection it runs, how large its frames may be and how many of it run here
-// at once; a stream beyond that is refused with [ErrOverloaded] at its opener.
+// at once; a stream beyond that is refused with [ErrOverloaded] at its opener. The streams of
+// clients (see [Config].Client) have totals of their own, in addition to those below.
 type Class byte
 
 const (
@@ -43,25 +44,26 @@ type rules struct {
 	purpose  purpose
 	maxFrame int // largest payload of a frame
 	perPeer  int // streams a peer may have open to us
-	perNode  int // streams all peers may have open to us
+	perNode  int // streams all peers but clients may have open to us
+	clients  int // streams all clients may have open to us
 	buffer   int // of the frame reader
 }
 
 // classes is read only: it is looked at from many goroutines without a lock.
 var classes = map[Class]rules{
-	classGossip:  {"gossip", ctl, 0, 8, 128, 0},
-	ClassRaftCtl: {"raft-ctl", ctl, 64 << 10, 4, 256, 16 << 10},
-	ClassRaftLog: {"raft-log", ctl, 4<<20 + 64<<10, 4, 256, 64 << 10},
+	classGossip:  {"gossip", ctl, 0, 8, 128, 128, 0},
+	ClassRaftCtl: {"raft-ctl", ctl, 64 << 10, 4, 256, 0, 16 << 10},
+	ClassRaftLog: {"raft-log", ctl, 4<<20 + 64<<10, 4, 256, 0, 64 << 10},
 	// A voter passes on up to 64 streams of nodes that do not reach the leader themselves.
-	ClassCommand: {"command", ctl, 4 << 20, 4 + 64, 1024, 32 << 10},
+	ClassCommand: {"command", ctl, 4 << 20, 4 + 64, 1024, 2 * maxClients, 32 << 10},
 	// More than a peer has calls in flight: a stream is free here a moment after its answer is there.
-	classRPC:   {"rpc", ctl, rpcFrame, 3 * maxCallsToPeer / 2, 4096, 4 << 10},
-	ClassWatch: {"watch", ctl, 4 << 20, 256, 4096, 4 << 10},
+	classRPC:   {"rpc", ctl, rpcFrame, 3 * maxCallsToPeer / 2, 4096, 8 * maxClients, 4 << 10},
+	ClassWatch: {"watch", ctl, 4 << 20, 256, 4096, 4096, 4 << 10},
 	// One stream of a connection's 512 for each caller, which leaves some for calls and gossip.
-	ClassSite: {"site", ctl, 4 << 20, 448, 2048, 16 << 10},
+	ClassSite: {"site", ctl, 4 << 20, 448, 2048, 2048, 16 << 10},
 	// A frame of a snapshot is small compared with the window, so that a sender who must
 	// slow down can do so between two frames.
-	ClassBulk: {"bulk", bulk, 1 << 20, 4, 16, 64 << 10},
+	ClassBulk: {"bulk", bulk, 1 << 20, 4, 16, 16, 64 << 10},
 }
 
 // String is the name of the class.

@@ -332,7 +332,7 @@ func (t *Transport) awaitNewer(ctx context.Context, to target) target {
 func (t *Transport) reachAddr(to target, p purpose) (*link, *waiting, error) {
 	// A walk over all connections, because an address is looked up only when joining.
 	for l := range t.links {
-		if l.peer.Addr == to.addr && t.peers[l.peer.Name].live[p] == l {
+		if l.peer.Addr == to.addr && !l.client && t.peers[l.peer.Name].live[p] == l {
 			return l, nil, nil
 		}
 	}
@@ -423,6 +423,7 @@ func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, erro
 	if err != nil {
 		t.noteNamesake(err)
 		t.noteVersionRefusal(err)
+		t.noteClientLimit(to, err)
 		_ = conn.CloseWithError(reason(err), explanation(err))
 		t.windows.release(conn)
 		t.mu.Lock()

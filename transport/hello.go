@@ -42,6 +42,7 @@ type hello struct {
 	Purpose uint8  `msgpack:"p"` // of the dialer; the answer repeats it
 
 	Enforces bool `msgpack:"e,omitempty"` // Config.Enforces
+	Client   bool `msgpack:"c,omitempty"` // Config.Client
 }
 
 func (t *Transport) hello(p purpose) ([]byte, error) {
@@ -55,6 +56,7 @@ func (t *Transport) hello(p purpose) ([]byte, error) {
 		Purpose: uint8(p),
 
 		Enforces: t.cfg.Enforces,
+		Client:   t.cfg.Client,
 	})
 	return wire.AppendFrame(nil, frameHello, body), err
 }
@@ -65,6 +67,7 @@ type greeting struct {
 	purpose  purpose
 	versions versionRange
 	enforces bool
+	client   bool
 }
 
 // parseHello checks a Hello against the certificate it came with.
@@ -87,7 +90,7 @@ func parseHello(body []byte, cert identity.Node) (greeting, error) {
 		return greeting{}, fmt.Errorf("connection for purpose %d: %w", h.Purpose, errVersion)
 	}
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
-	return greeting{Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), versionRange{h.Oldest, h.Newest}, h.Enforces}, nil
+	return greeting{Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), versionRange{h.Oldest, h.Newest}, h.Enforces, h.Client}, nil
 }
 
 // greet is the dialer's half: it says Hello and waits for the answer. Only that shows
@@ -198,6 +201,7 @@ func (t *Transport) welcome(conn *quic.Conn) {
 	t.windows.release(conn)
 	t.mu.Lock()
 	delete(t.fresh, conn)
+	delete(t.clients.conns, conn)
 	t.mu.Unlock()
 }
 
@@ -240,6 +244,11 @@ func (t *Transport) answerHello(conn *quic.Conn) error {
 	}
 	// Told before our Hello, so that the dialer learns the reason instead of a success that
 	// ends at once.
+	if l.client {
+		if err := t.admitClient(l); err != nil {
+			return err
+		}
+	}
 	if err := t.sole(ctx, l.peer); err != nil {
 		return err
 	}

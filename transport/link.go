@@ -188,16 +188,16 @@ func (l *link) serve(qs *quic.Stream) {
 
 // enter takes a place among the streams of a class, if there is one.
 func (l *link) enter(c Class) bool {
-	r := classes[c]
 	// Both locks, in the order in which everybody takes them: the node's and then the link's.
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.t.open[c] >= r.perNode || l.classes[c] >= r.perPeer {
+	open, limit := l.streams(c)
+	if open[c] >= limit || l.classes[c] >= classes[c].perPeer {
 		return false
 	}
-	l.t.open[c]++
+	open[c]++
 	l.classes[c]++
 	return true
 }
@@ -207,7 +207,8 @@ func (l *link) leave(c Class) {
 	defer l.t.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.t.open[c]--
+	open, _ := l.streams(c)
+	open[c]--
 	l.classes[c]--
 }
 

@@ -174,5 +174,8 @@ func explanation(err error) string {
 	if e, ok := errors.AsType[*tooOldError](err); ok {
 		return e.Error()
 	}
+	if errors.Is(err, errClientsFull) {
+		return clientsFull
+	}
 	return ""
 }

@@ -104,7 +104,9 @@ func (t *Transport) place(l *link) (doomed []*quic.Conn, retired *link, err erro
 	p.links++
 	t.links[l] = struct{}{}
 	delete(t.fresh, l.conn)
-	t.door.met(addrPort(l.conn.RemoteAddr()).Addr())
+	if !l.client { // many clients would push the addresses of members out
+		t.door.met(addrPort(l.conn.RemoteAddr()).Addr())
+	}
 	t.spawn(l.accept)
 	t.spawn(l.listen)
 	t.tell(l.peer.Name)
@@ -167,6 +169,7 @@ func (t *Transport) forget(l *link, cause error) {
 	defer t.mu.Unlock()
 	if _, known := t.links[l]; known {
 		delete(t.links, l)
+		delete(t.clients.conns, l.conn)
 		t.peers[l.peer.Name].links--
 	}
 	t.windows.release(l.conn)

@@ -33,8 +33,13 @@ type TCPStats struct {
 	Refused uint64 // so far, for failed authentication or at a limit
 }
 
-// maxTunnels is the number of open tunnels at which further ones are refused.
-const maxTunnels = 2 * maxConnections
+const (
+	// maxTunnels is the number of open tunnels at which further ones are refused. Those of relays do not
+	// count, and clients use at most maxClients, so that members keep theirs.
+	maxTunnels = 2*maxConnections + maxClients
+	// maxRelayed is the same for the tunnels of relays, which only clients ask for.
+	maxRelayed = 2 * maxClients
+)
 
 // tunnels is the state of a Transport's TCP connections.
 type tunnels struct {
@@ -44,6 +49,7 @@ type tunnels struct {
 	pending tunnel.PendingSet
 	door    door
 	open    atomic.Int64
+	relayed atomic.Int64 // those of open that belong to relays
 	refused atomic.Uint64
 
 	mu     sync.Mutex

@@ -46,7 +46,7 @@ func (t *Transport) serveTCP(raw *tunnel.Pending) error {
 	}
 	var serve func()
 	switch {
-	case t.tcp.open.Load() >= maxTunnels:
+	case t.tcp.open.Load()-t.tcp.relayed.Load() >= maxTunnels:
 		t.tcp.refused.Add(1)
 		err = fmt.Errorf("%s has reached its limit of %d TCP connections", t.cfg.Name, maxTunnels)
 	case request == tunnel.RequestGossip:
@@ -56,7 +56,11 @@ func (t *Transport) serveTCP(raw *tunnel.Pending) error {
 	case member == "" || member == t.cfg.Name:
 		serve = func() { t.serveQUIC(c.Socket(from)) }
 	default:
-		serve, err = t.relay(c, member)
+		var release func()
+		if release, err = t.reserveRelay(); err == nil {
+			defer release()
+			serve, err = t.relay(c, member)
+		}
 	}
 	switch {
 	case errors.Is(err, ErrIdentity):
@@ -113,7 +117,25 @@ func (t *Transport) serveQUIC(socket net.PacketConn) {
 	if _ = listener.Close(); err == nil {
 		t.takeOn(conn)
 		<-conn.Context().Done()
+		if closed, ok := errors.AsType[*quic.ApplicationError](context.Cause(conn.Context())); ok && !closed.Remote && closed.ErrorCode == connLimit {
+			t.tcp.refused.Add(1)
+		}
 	}
+}
+
+// reserveRelay counts the tunnels of one relay against maxRelayed, until release is called.
+func (t *Transport) reserveRelay() (release func(), err error) {
+	var needed int64 = 1
+	if t.cfg.TCP.Dial { // the onward connection is a tunnel too
+		needed++
+	}
+	release = func() { t.tcp.relayed.Add(-needed) }
+	if t.tcp.relayed.Add(needed) > maxRelayed {
+		release()
+		t.tcp.refused.Add(1)
+		return nil, fmt.Errorf("%s has reached its limit of %d relayed TCP connections", t.cfg.Name, maxRelayed)
+	}
+	return release, nil
 }
 
 // relay connects to a member, and returns the function that copies datagrams between it and c. The

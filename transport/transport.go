@@ -45,7 +45,8 @@ type Transport struct {
 	log      *slog.Logger
 	id       *identity.Identity
 	quic     *quic.Transport
-	listener *quic.Listener
+	listener *quic.Listener // nil on a client
+	clients  clients
 	door     door
 	windows  budget
 	gossip   gossip
@@ -99,7 +100,7 @@ type counters struct {
 	strangers, misfits, forged, overflow, nameless, handshakes, deaf, mute atomic.Uint64
 }
 
-// New takes over the socket of cfg and listens on it. Peers can connect from then
+// New takes over the socket of cfg and, unless it is a client, listens on it. Peers can connect from then
 // on; streams of classes without a handler are refused until Handle is called.
 // All that is wrong with cfg is in the error.
 func New(cfg Config) (*Transport, error) {
@@ -120,7 +121,9 @@ func New(cfg Config) (*Transport, error) {
 		return nil, fmt.Errorf("transport of %q: %w", cfg.Name, err)
 	}
 	// From here on Close is the only way out, and it waits for all of these.
-	t.work.Go(t.accept)
+	if t.listener != nil {
+		t.work.Go(t.accept)
+	}
 	t.work.Go(t.sweep)
 	t.work.Go(t.announce)
 	t.work.Go(t.measureDelay)
@@ -155,6 +158,7 @@ func build(cfg Config) (*Transport, error) {
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.tcp.ctx, t.tcp.cancel = context.WithCancel(context.Background())
 	t.tcp.gossip = map[netip.AddrPort]chan []byte{}
+	t.clients.limit, t.clients.conns, t.clients.open = maxClients, map[*quic.Conn]struct{}{}, map[Class]int{}
 	t.windows.used = map[*quic.Conn]uint64{}
 	var err error
 	if t.id, err = identity.New(cfg.Cluster, identity.Node{Name: cfg.Name, Boot: cfg.Boot}, cfg.Secrets, cfg.pki()); err != nil {
@@ -194,7 +198,9 @@ func (t *Transport) listen() error {
 			return ctx, nil
 		},
 	}
-	t.listener, err = t.quic.Listen(t.id.Server(protocol, t.stranger), t.quicConfig(bulk))
+	if !t.cfg.Client {
+		t.listener, err = t.quic.Listen(t.id.Server(protocol, t.stranger), t.quicConfig(bulk))
+	}
 	return err
 }
 
@@ -310,8 +316,12 @@ func (t *Transport) close() error {
 	ends.Wait()
 	t.cfg.TCP.closeListener()
 	t.tcp.cancel()
+	var err error
+	if t.listener != nil {
+		err = t.listener.Close()
+	}
 	// The socket is the last, because the packets that say goodbye go through it.
-	err := errors.Join(t.listener.Close(), t.quic.Close(), t.cfg.Conn.Close())
+	err = errors.Join(err, t.quic.Close(), t.cfg.Conn.Close())
 	t.work.Wait()
 	// Only now can nothing send on the channels of gossip any more; closing them earlier would
 	// panic the reader of the socket.
@@ -345,7 +355,7 @@ func (t *Transport) accept() {
 func (t *Transport) takeOn(conn *quic.Conn) {
 	t.mu.Lock()
 	// The count and the entry are one step under the lock, or a burst would pass the limit.
-	room := len(t.fresh)+len(t.links) < maxConnections
+	room := len(t.fresh)+len(t.links)-len(t.clients.conns) < maxConnections
 	started := room && t.spawn(func() { t.welcome(conn) })
 	if started {
 		t.fresh[conn] = struct{}{}

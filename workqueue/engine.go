@@ -30,6 +30,9 @@ type EngineConfig struct {
 	// SubmitOnly is for the ledger of another site: it refuses workers and volatile queues.
 	SubmitOnly bool
 
+	// ClientOnly refuses the same for a node that is not a member.
+	ClientOnly bool
+
 	clock func() time.Duration // of loans: time since any moment; default package time's and that of suspends
 }
 
@@ -41,6 +44,7 @@ type Engine struct {
 
 	leastLease time.Duration
 	submitOnly bool
+	clientOnly bool
 	abandoned  atomic.Bool // HandBack has found handlers running, so Close need not wait for them
 
 	mu          sync.Mutex // guards what follows
@@ -76,7 +80,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 	}
 	e := &Engine{
 		env:        executor.NewEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
-		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
+		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clientOnly: cfg.ClientOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
 	}
 	e.durables = durable.NewEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().Settings)
 	e.durables.Remote = cfg.SubmitOnly
@@ -95,6 +99,9 @@ func (e *Engine) open(name string, cfg Config) (*queueRef, error) {
 	}
 	if e.submitOnly && cfg.Mode != Durable {
 		return nil, check.Invalid("Mode", "is %v, but only durable queues can be used from another site", cfg.Mode)
+	}
+	if e.clientOnly && cfg.Mode != Durable {
+		return nil, check.Invalid("Mode", "is %v, but a ClientOnly node can use only durable queues", cfg.Mode)
 	}
 	q := e.queues[name]
 	if q == nil {
@@ -129,8 +136,11 @@ func (e *Engine) load(name string, cfg Config) *openQueue {
 	return q
 }
 
-// checkWorker refuses a worker for the queue of another site.
+// checkWorker refuses a worker on a client, and for the queue of another site.
 func (e *Engine) checkWorker() error {
+	if e.clientOnly {
+		return check.Invalid("the node", "is ClientOnly, and only members run tasks: use NonVoter for a worker that must not vote")
+	}
 	if e.submitOnly {
 		return check.Invalid("the queue", "belongs to another site, and only that site's nodes can run its tasks")
 	}

@@ -20,7 +20,7 @@ type engine struct{ *workqueue.Engine }
 func (e engine) Queues() *workqueue.Engine { return e.Engine }
 
 func (h *Handler) newEngine(l workqueue.Ledger) engine {
-	return engine{workqueue.NewEngine(workqueue.EngineConfig{Ledger: l, Peers: ledger.NoPeers(h.name), Labels: h.host.TaskLabels, Logger: h.log})}
+	return engine{workqueue.NewEngine(workqueue.EngineConfig{Ledger: l, Peers: ledger.NoPeers(h.name), Labels: h.host.TaskLabels, Logger: h.log, ClientOnly: h.host.Observer})}
 }
 
 // producers has an engine for each queue that is in use, so that concurrent calls share commits and a watch.

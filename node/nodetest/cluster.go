@@ -61,6 +61,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -109,13 +110,14 @@ func Links(r memnet.Rule) Option { return func(s *settings) { s.link = r } }
 // Configure changes the configuration of each node before it starts: f is called with
 // the number of the node, 0 first, and what New made for it: a Name, a Dir, Listen,
 // Join, Expect, Secret and a Logger that discards. Listen must stay an address with a port.
-// With Dir "" a node keeps nothing over a Crash.
+// With Dir "" a node keeps nothing over a Crash. A node with ClientOnly is taken out of the
+// others' Join and Expect, unless f has changed those.
 func Configure(f func(i int, c *node.Config)) Option {
 	return func(s *settings) { s.tune = append(s.tune, f) }
 }
 
 // New starts n nodes named n0, n1, ... that found one cluster together, and
-// returns when each is ready: at most three of them vote, the others are clients. They
+// returns when each is ready: at most three of them vote. They
 // are closed when the test ends. A cluster that does not form within a minute, fake in a
 // bubble, ends the test.
 func New(t testing.TB, n int, opts ...Option) *Cluster {
@@ -169,7 +171,26 @@ func layOut(t testing.TB, n int, s settings, network *memnet.Net, subnet int) *C
 		}
 		c.cfgs, c.disks = append(c.cfgs, cfg), append(c.disks, vfs.NewMem())
 	}
+	c.leaveOutClients(addrs)
 	return c
+}
+
+// leaveOutClients keeps the bootstrap from waiting for clients. addrs is the default Join.
+func (c *Cluster) leaveOutClients(addrs []string) {
+	var members []string
+	for i, cfg := range c.cfgs {
+		if !cfg.ClientOnly {
+			members = append(members, addrs[i])
+		}
+	}
+	for i := range c.cfgs {
+		if slices.Equal(c.cfgs[i].Join, addrs) {
+			c.cfgs[i].Join = members
+		}
+		if c.cfgs[i].Expect == len(addrs) {
+			c.cfgs[i].Expect = len(members)
+		}
+	}
 }
 
 // Single starts one node alone, without a socket or a file, and returns when it is

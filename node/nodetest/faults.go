@@ -23,8 +23,8 @@ func (c *Cluster) Index(name string) int {
 	var names []string
 	for i, n := range c.nodes {
 		own := c.cfgs[i].Name
-		if own == "" && n != nil {
-			own = n.Name() // Configure left it to chance
+		if n != nil {
+			own = n.Name() // it may be random, or have a client's suffix
 		}
 		if own == name {
 			return i

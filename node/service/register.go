@@ -45,7 +45,7 @@ type Registration struct {
 //
 // If the catalogue's session is lost, the instance is registered again. After an error nothing
 // stays registered. The error is consensus.ErrOverloaded if the service has [MaxInstances] or the
-// store is full.
+// store is full, and consensus.ErrInvalid on a node with ClientOnly.
 func (c *Catalog) Register(ctx context.Context, in Instance, checks ...Check) (*Registration, error) {
 	r, err := c.register(ctx, in.clone(), checks, nil)
 	if err != nil {
@@ -54,9 +54,22 @@ func (c *Catalog) Register(ctx context.Context, in Instance, checks ...Check) (*
 	return r, nil
 }
 
+// onClient reports whether the node is no member, so that nobody would notice its failure.
+func (c *Catalog) onClient() bool {
+	keeper := kv.KeeperOf(c.keys)
+	if keeper == nil {
+		return false
+	}
+	node, ok := keeper.Cluster.(interface{ ClientOnly() bool })
+	return ok && node.ClientOnly()
+}
+
 func (c *Catalog) register(ctx context.Context, in Instance, checks []Check, replaces *Registration) (*Registration, error) {
 	if c.ctx.Err() != nil {
 		return nil, context.Cause(c.ctx)
+	}
+	if c.onClient() {
+		return nil, invalid("the node is ClientOnly, and only members register services: use NonVoter for a server that must not vote")
 	}
 	rec, probers, err := validate(c.host.Name(), c.self, in, checks)
 	if err != nil {

@@ -64,11 +64,15 @@ func gatewayOf(n *node.Node) *gateway {
 // Every fault of cfg is a [*node.ConfigError], and so is a Site that differs from that of the
 // cluster's other gateways. With node.Config.Authorize, n needs the action admin, or the error is
 // [consensus.ErrDenied]. Without it, the gateway refuses all calls and logs why for as long as the
-// cluster's voters have a policy. When the node is closed, the error is [consensus.ErrClosed].
+// cluster's voters have a policy. When the node is closed, the error is [consensus.ErrClosed], and with
+// node.Config.ClientOnly it is [consensus.ErrInvalid].
 func Serve(ctx context.Context, n *node.Node, cfg Config) error {
 	host := attach.Of(n)
 	if host == nil {
 		return fmt.Errorf("serve as a gateway: %w", invalid("the node is nil or was not started"))
+	}
+	if host.Observer {
+		return fmt.Errorf("serve as a gateway on node %s: %w", n.Name(), invalid("the node is ClientOnly, and only members are gateways: use NonVoter for one that must not vote"))
 	}
 	err := cfg.normalize(n.Name(), host.Cluster)
 	if checker := host.Access; err == nil && checker != nil { // it keeps sessions for the nodes of other sites

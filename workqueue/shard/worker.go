@@ -53,10 +53,14 @@ func (g *Group) runningGroups() (n int) {
 // the shards over, and returns nil once all functions have returned. Their contexts end within half a
 // second, unless requests of [Group.Handler] need time to finish.
 // When the node leaves it does the same, but returns [consensus.ErrClosed]. Other errors:
-// [*MismatchError], [ErrNotFound], [consensus.ErrDenied], and [ErrInUse] for a second Run on one node.
+// [*MismatchError], [ErrNotFound], [consensus.ErrDenied], [ErrInUse] for a second Run on one node, and
+// [consensus.ErrInvalid] on a node with ClientOnly.
 func (g *Group) Run(ctx context.Context, fn func(context.Context, *Shard) error) error {
 	if fn == nil {
 		return g.wrap("run", invalid("the function is nil"))
+	}
+	if node, ok := g.keeper.Cluster.(interface{ ClientOnly() bool }); ok && node.ClientOnly() {
+		return g.wrap("run", invalid("the node is ClientOnly, and only members own shards: use NonVoter for an owner that must not vote"))
 	}
 	key := runKey{g.keeper, g.name}
 	if _, twice := running.LoadOrStore(key, true); twice {

@@ -75,6 +75,7 @@ type Peers interface {
 // Table has the requests that a node is forwarding. A nil Table offers and claims nothing.
 type Table struct {
 	peers   Peers
+	client  bool // owners cannot dial this node
 	enabled atomic.Bool
 
 	mu     sync.Mutex
@@ -83,9 +84,9 @@ type Table struct {
 
 type offer struct{ ticket, owner string }
 
-// NewTable returns a Table that answers the claims of peers.
-func NewTable(peers Peers) *Table {
-	t := &Table{peers: peers, offers: map[offer][]Step{}}
+// NewTable returns a Table that answers the claims of peers. client says that the node only dials.
+func NewTable(peers Peers, client bool) *Table {
+	t := &Table{peers: peers, client: client, offers: map[offer][]Step{}}
 	for _, kind := range []Kind{Limit, Once} {
 		peers.Answer(string(kind), func(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
 			step, err := t.take(kind, from, req)
@@ -122,6 +123,12 @@ func (t *Table) Offer(ctx context.Context, owner string) (header string, withdra
 	steps := stepsOf(ctx)
 	if t == nil || len(steps) == 0 {
 		return "", func() {}
+	}
+	if t.client {
+		// The owner can claim only over a connection that this node has opened. An empty claim opens one, and fails.
+		dial, cancel := context.WithTimeout(ctx, lag.Stretch(t.peers, claimTimeout))
+		_, _ = t.peers.Call(dial, owner, string(steps[0].Kind), nil)
+		cancel()
 	}
 	o := offer{rand.Text(), owner}
 	t.mu.Lock()

@@ -114,7 +114,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if err != nil {
 		return err
 	}
-	bootstraps := len(cfg.Join) == 0 && cfg.Expect <= 1 && !cfg.NonVoter && !holdsCluster(cfg.Dir)
+	bootstraps := len(cfg.Join) == 0 && cfg.Expect <= 1 && !cfg.NonVoter && !cfg.ClientOnly && !holdsCluster(cfg.Dir)
 	if err := a.checkAgentStart(&cfg, bootstraps); err != nil {
 		return err
 	}
@@ -139,6 +139,9 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		return err
 	}
 	defer duties.close()
+	if cfg.ClientOnly && (services != nil || duties.gateway != nil) {
+		return usageErrorf("--client-only: only a member registers services or is a gateway: use --non-voter instead")
+	}
 	api, err := f.api.Listen(cfg.Authorize != nil)
 	if _, ofSocket := errors.AsType[*net.OpError](err); ofSocket {
 		return err

@@ -3,14 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"regexp"
 	"slices"
@@ -22,7 +20,6 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/hostaddr"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -107,18 +104,18 @@ func (a *app) connect(ctx context.Context) (*node.Node, error) {
 }
 
 // join is connect without the wait for a quorum: it returns when one member has answered. The node
-// is an observer, which the members do not know of, so it cannot affect bootstrap, voters or versions.
+// is a client, which the members do not know of, so it cannot affect bootstrap, voters or versions.
 func (a *app) join(ctx context.Context) (*node.Node, error) {
 	if a.node != nil {
 		return a.node, nil
 	}
-	cfg, err := a.observerConfig(ctx)
+	cfg, err := a.clientConfig()
 	if err != nil {
 		return nil, err
 	}
-	contact, cancel := a.boundedBy(ctx, briefWait)
-	defer cancel()
 	n, err := node.Start(operator.WithObserver(ctx, func(_ context.Context, cfg membership.Config) (list *membership.List, err error) {
+		contact, cancel := a.boundedBy(ctx, briefWait)
+		defer cancel()
 		a.wire = cfg.Transport
 		if a.members, err = membership.Observe(contact, cfg); err != nil {
 			return nil, withExit(exitUsage, err)
@@ -154,7 +151,7 @@ func (a *app) seeds() []string {
 	return seeds
 }
 
-func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
+func (a *app) clientConfig() (node.Config, error) {
 	seeds := a.seeds()
 	if len(seeds) == 0 {
 		return node.Config{}, usageErrorf("no address: give --addr host:port of any node, or set CLATTER_ADDR")
@@ -174,7 +171,7 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 	if err := checkSecretFile(cfg.SecretFile); err != nil {
 		return cfg, err
 	}
-	cfg.Join, cfg.NonVoter, cfg.Logger = seeds, true, slog.New(slog.DiscardHandler)
+	cfg.Join, cfg.ClientOnly, cfg.Logger = seeds, true, slog.New(slog.DiscardHandler)
 	if a.usesTCP() {
 		cfg.TCP = node.TCPAlways
 	}
@@ -182,7 +179,7 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 		cfg.Logger = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	if cfg.TLS == nil {
-		cfg.Name = observerName()
+		cfg.Name = clientName()
 	} else {
 		own := cfg.TLS.Certificates[0].Leaf
 		// The transport takes a peer with this node's name for the node itself, and reports nothing.
@@ -193,7 +190,6 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 			return nil
 		}
 	}
-	cfg.Listen, cfg.Advertise = localAddrs(membership.ResolveSeeds(ctx, seeds), cfg.Secret == "" && cfg.SecretFile == "")
 	return cfg, nil
 }
 
@@ -208,35 +204,11 @@ func checkSecretFile(path string) error {
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]`)
 
-// observerName tells others on which machine a lock of this command is held.
-func observerName() string {
-	host, _ := os.Hostname() // the random part is enough
+// clientName tells others on which machine a lock of this command is held. The node adds a random suffix.
+func clientName() string {
+	host, _ := os.Hostname() // the suffix is enough
 	host, _, _ = strings.Cut(host, ".")
-	return fmt.Sprintf("cli-%.40s-%s", notInNames.ReplaceAllString(host, ""), strings.ToLower(rand.Text()[:8]))
-}
-
-// localAddrs chooses the socket's address for reaching seeds. IPv4 is preferred, as by nodes. Nobody
-// dials an observer, so where the route is unclear any advertised address will do.
-func localAddrs(seeds []netip.AddrPort, noSecret bool) (listen, advertise string) {
-	if v4 := slices.DeleteFunc(slices.Clone(seeds), func(s netip.AddrPort) bool { return !s.Addr().Is4() }); len(v4) > 0 {
-		seeds = v4
-	}
-	loopback, all := "127.0.0.1:0", "0.0.0.0:0"
-	if len(seeds) > 0 && seeds[0].Addr().Is6() {
-		loopback, all = "[::1]:0", "[::]:0"
-	}
-	if noSecret {
-		return loopback, ""
-	}
-	if len(seeds) == 0 {
-		return all, loopback
-	}
-	source, err := hostaddr.Source(seeds[len(seeds)-1])
-	if err != nil {
-		return all, loopback
-	}
-	// Also for a seed on loopback: the other members may be on other machines.
-	return all, netip.AddrPortFrom(source, 0).String()
+	return fmt.Sprintf("cli-%.40s", notInNames.ReplaceAllString(host, ""))
 }
 
 // awaitContact waits until a member has answered, or returns why none will.
@@ -258,6 +230,9 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 		}
 		if unusable := a.members.SeedError(); unusable != nil && len(a.members.Seeds()) == 0 && (ctx.Err() != nil || !a.given("timeout")) {
 			return withExit(exitUnavailable, unusable)
+		}
+		if full := a.wire.ClientLimit(); full != nil && ctx.Err() != nil {
+			return withExit(exitUnavailable, full)
 		}
 		if ctx.Err() != nil {
 			return withExit(exitUnavailable, fmt.Errorf("no node answers at %s: check the address, that the node is running, and %s: %w",

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/node/internal/doctor"
+	"github.com/clatter-go/clatter/node/internal/hostaddr"
 )
 
 // silentAddr returns the address of a socket of the test that never answers.
@@ -88,9 +89,9 @@ func TestAnAddressWithoutAPortGetsTheDefault(t *testing.T) {
 func TestWithoutASecretTheSocketStaysOnLoopback(t *testing.T) {
 	t.Parallel()
 	v4, v6 := netip.MustParseAddrPort("127.0.0.1:1"), netip.MustParseAddrPort("[::1]:1")
-	listen, _ := localAddrs([]netip.AddrPort{v6, v4}, true)
+	listen, _ := hostaddr.Outbound([]netip.AddrPort{v6, v4}, true)
 	require.Equal(t, "127.0.0.1:0", listen)
-	listen, _ = localAddrs([]netip.AddrPort{v6}, true)
+	listen, _ = hostaddr.Outbound([]netip.AddrPort{v6}, true)
 	require.Equal(t, "[::1]:0", listen)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/doctor"
+	"github.com/clatter-go/clatter/transport"
 )
 
 // Exit codes. They are documented in docs/cli.md, and scripts depend on them.
@@ -89,6 +90,8 @@ func exitCodeOf(ctx context.Context, err error) int {
 	case stopped:
 		number, _ := stop.signal.(syscall.Signal)
 		return exitSignal + int(number)
+	case errors.Is(err, node.ErrRefused) && errors.Is(err, transport.ErrOverloaded): // too many clients, which passes
+		return exitUnavailable
 	case errors.Is(err, node.ErrRefused), errors.Is(err, node.ErrNameTaken), errors.Is(err, consensus.ErrDenied):
 		return exitRefused
 	case badConfig, errors.Is(err, consensus.ErrInvalid):

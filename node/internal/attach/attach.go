@@ -36,7 +36,7 @@ type Host struct {
 	Cluster   string
 	Transport *transport.Transport
 	Members   *membership.List
-	Observer  bool // the node is no member; see operator.WithObserver
+	Observer  bool // the node is no member; see node.Config.ClientOnly
 	Hooks     *hooks.Set
 	Forwarded *forwarded.Table
 	Delays    lag.Delays

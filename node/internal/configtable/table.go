@@ -56,6 +56,10 @@ var Rows = []Row{
 		Help: "never vote or bootstrap",
 	},
 	{
+		Field: "ClientOnly", Flag: "client-only", Kind: boolean,
+		Help: "use the cluster without becoming a member, and only dial out",
+	},
+	{
 		Field: "ReplaceAfter", Flag: "replace-after", Kind: duration, Default: "30s",
 		Help: "how long a voter is down before a standby replaces it",
 	},

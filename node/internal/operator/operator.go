@@ -1,5 +1,5 @@
-// Package operator is what the command line needs from package node beyond its public API: a node
-// that is not a member, a call that asks a node about itself, and the progress of a restore.
+// Package operator is what the command line needs from package node beyond its public API: a client's
+// first contact, a call that asks a node about itself, and the progress of a restore.
 package operator
 
 import (
@@ -15,16 +15,17 @@ type ObserveFunc func(context.Context, membership.Config) (*membership.List, err
 
 type observerKey struct{}
 
-// WithObserver makes node.Start start a client that the members do not know of. Its configuration
-// must have NonVoter and no Dir, and it must not run workers or use volatile queues.
+// WithObserver makes node.Start call observe for a node with ClientOnly.
 func WithObserver(ctx context.Context, observe ObserveFunc) context.Context {
 	return context.WithValue(ctx, observerKey{}, observe)
 }
 
-// Observer returns the function of WithObserver, or nil.
+// Observer returns the function of WithObserver, or else membership.Observe.
 func Observer(ctx context.Context) ObserveFunc {
-	observe, _ := ctx.Value(observerKey{}).(ObserveFunc)
-	return observe
+	if observe, ok := ctx.Value(observerKey{}).(ObserveFunc); ok {
+		return observe
+	}
+	return membership.Observe
 }
 
 type progressKey struct{}
