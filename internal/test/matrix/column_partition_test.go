@@ -19,12 +19,14 @@ func isolate(c *cell, hosts ...*host) {
 	for _, h := range hosts {
 		c.network.Isolate(h.addr())
 		c.network.Isolate(h.gatewayAddr())
+		c.network.Isolate(h.clientAddr())
 	}
 	c.work(19 * time.Second)
 	// The application nodes return one by one, so that their order does not depend on retry timers.
 	for _, h := range slices.Backward(hosts) {
 		c.network.Rejoin(h.addr())
 		c.network.Rejoin(h.gatewayAddr())
+		c.network.Rejoin(h.clientAddr())
 		if h == c.b {
 			c.must(h.node.Ready(c.ctx()))
 			c.work(5 * time.Second)

@@ -37,6 +37,7 @@ type host struct {
 type boot struct {
 	node      *node.Node
 	sites     func() *site.Sites
+	client    lightClient
 	processes []*process
 	stopped   atomic.Bool // like stopping, but readable from a later bubble
 	running   sync.WaitGroup
@@ -50,6 +51,7 @@ func newHost(name, ip string) *host { return &host{name: name, ip: ip, disk: vfs
 
 func (h *host) addr() string        { return h.ip + ":7946" }
 func (h *host) gatewayAddr() string { return h.ip + ":7947" }
+func (h *host) clientAddr() string  { return h.ip + ":7948" }
 
 func (h *host) start(network *memnet.Net, cfg node.Config) error {
 	cfg.Name, cfg.Listen, cfg.Dir, cfg.Secret = h.name, h.addr(), "/data", cfg.Cluster+", in memory only"
@@ -62,11 +64,14 @@ func (h *host) start(network *memnet.Net, cfg node.Config) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	n, err := node.Start(seam.With(ctx, seam.Env{FS: h.disk, Listen: listen(network.Listen, h.load), BuildLevel: h.level}), cfg)
+	env := seam.Env{FS: h.disk, Listen: listen(network.Listen, h.load), BuildLevel: h.level}
+	n, err := node.Start(seam.With(ctx, env), cfg)
 	if err != nil {
 		return err
 	}
 	b := &boot{node: n, sites: sync.OnceValue(func() *site.Sites { return site.Open(n) })}
+	cfg.ClientOnly, cfg.Listen = true, h.clientAddr()
+	b.client = lightClient{cfg: cfg, env: env, turn: make(chan struct{}, 1)}
 	b.ctx, b.exit = context.WithCancel(context.Background())
 	stopping, stop := context.WithCancel(b.ctx)
 	b.stopping, b.beginStop = stopping, func() {

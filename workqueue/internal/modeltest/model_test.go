@@ -103,7 +103,8 @@ func (m *model) run() {
 	m.logf("%v", m.plan)
 	// This runs after the cluster is closed, so hung handlers cost nothing while they end.
 	m.t.Cleanup(m.workers.Wait)
-	m.cluster = nodetest.New(m.t, m.plan.nodes, nodetest.Seed(m.seed), nodetest.Configure(m.configure))
+	m.cluster = nodetest.New(m.t, m.plan.nodes+m.clients(), nodetest.Seed(m.seed), nodetest.Configure(m.configure), nodetest.Configure(m.configureClient))
+	m.awaitClient()
 	for i := range m.plan.nodes {
 		m.startWorkers(i)
 	}
@@ -201,6 +202,7 @@ func (m *model) awaitLeader() {
 			m.stats(h)
 		}
 	}
+	m.awaitClient()
 }
 
 func (m *model) lock() (unlock func()) {

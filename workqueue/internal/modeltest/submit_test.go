@@ -19,7 +19,7 @@ func submitSeveral(c *call) error {
 
 // submit submits tasks in one call. The first task decides about InTx and OnceKey.
 func (c *call) submit(tasks ...*task) error {
-	ids, err := c.send(tasks)
+	ids, err := c.submitter().send(tasks)
 	if tasks[0].once && err == nil {
 		again, err := c.send(tasks)
 		c.check(err == nil && slices.Equal(ids, again), "a repeat with a OnceKey returns the same IDs", tasks[0], ids, again, err)
