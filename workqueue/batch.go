@@ -63,7 +63,7 @@ func (t *BatchTask[T]) Context() context.Context {
 // has b.Size tasks, when its first task has waited for b.Wait, or shortly before the [Deadline] of one of
 // its tasks. w.N batches run at a time; the default is 1, and w.N times b.Size is at most 65 536. While
 // all of them run, the node leaves further tasks to others. If w.N is set to 1, no batch starts while
-// another hangs; see [Workers].
+// another hangs; see [Workers]. Batches cannot use a [Pool].
 //
 // Attempts, results, middleware, hooks, metrics, Concurrency and Rate all apply to single tasks, and an
 // attempt begins with its batch. A durable task that waits for its batch is claimed, so it counts as
@@ -80,6 +80,9 @@ func (q *Queue[T]) HandleBatch(ctx context.Context, h BatchHandler[T], b Batch, 
 	w = w.withDefaults()
 	if err := cmp.Or(q.engine.checkWorker(), w.check(), b.check(w.N)); err != nil {
 		return q.failed("handle", err)
+	}
+	if w.Pool != nil {
+		return q.failed("handle", check.Invalid("Workers.Pool", "cannot be used with HandleBatch"))
 	}
 	if h == nil {
 		return q.failed("handle", check.Invalid("the BatchHandler", "is nil"))

@@ -112,7 +112,7 @@ type Steal struct {
 
 // Workers says how many handlers a Handle call runs at once.
 type Workers struct {
-	// N defaults to GOMAXPROCS. If it is set to 1, two calls of the handler never overlap, so one that
+	// N defaults to GOMAXPROCS, or to the size of Pool. If it is set to 1, two calls of the handler never overlap, so one that
 	// hangs blocks the Handle call until it returns. Otherwise a handler that has not returned one Lease
 	// after its ctx ended is replaced by an extra worker, and more than N may run.
 	N int
@@ -120,6 +120,16 @@ type Workers struct {
 	Drain time.Duration // after ctx ended, running handlers have this long before their ctx ends, and then the attempt does not count; default 30 s
 	Use   []Middleware  // around each attempt, the first one outermost; default none
 
+	// Pool is a limit that this call shares with those of other durable queues. N then defaults to the
+	// pool's size, and also counts the handlers that have freed their worker in order to wait.
+	Pool *Pool
+
+	// Weight divides a pool's workers among the queues of one Priority that have tasks. The default is 1.
+	Weight int
+
+	// Priority is strict: a pool's free worker goes to the queue with the highest one that has a task.
+	// Running tasks are never interrupted. It is unrelated to the task option [Priority].
+	Priority int
 }
 
 const (
@@ -235,12 +245,18 @@ func (c Config) outlives(least time.Duration) error {
 }
 
 func (w Workers) withDefaults() Workers {
+	if w.Pool != nil {
+		def(&w.N, w.Pool.shared.Size)
+	}
 	def(&w.N, runtime.GOMAXPROCS(0))
 	def(&w.Drain, 30*time.Second)
 	return w
 }
 
 func (w Workers) check() error {
+	if err := w.checkPool(); err != nil {
+		return err
+	}
 	if w.N < 1 || w.N > maxWorkers {
 		return check.Invalid("Workers.N", "is %d, not 1 to %d", w.N, maxWorkers)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
 
@@ -80,6 +81,7 @@ func (q *Queue[T]) GroupInfo(ctx context.Context, id TaskID) (GroupInfo, error) 
 
 // GroupProgress is [Queue.Progress] for all members of a group; Running is not counted. It ends when
 // the final task stops waiting, and on any error, which [Queue.GroupInfo] would return too.
+// A handler in a [Pool] frees its worker between two values, if ctx is derived from its own.
 func (q *Queue[T]) GroupProgress(ctx context.Context, id TaskID) iter.Seq[Progress] {
 	return func(yield func(Progress) bool) {
 		h := course{first: &Stats{}}
@@ -93,7 +95,10 @@ func (q *Queue[T]) GroupProgress(ctx context.Context, id TaskID) iter.Seq[Progre
 			if !yield(p) || info.Waiting.Reason != WaitGroup {
 				return
 			}
-			if !wait.Sleep(ctx, lookEvery) {
+			var suspension executor.Suspension
+			suspension.Begin(ctx)
+			slept := wait.Sleep(ctx, lookEvery)
+			if suspension.End(ctx); !slept {
 				return
 			}
 		}

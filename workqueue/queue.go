@@ -257,8 +257,8 @@ func (s *spec) choose(opts []TaskOption) error {
 // Handle returns nil when the running handlers have returned; their ctx ends after
 // w.Drain. When the node is left or closed the error Is [consensus.ErrClosed].
 // It Is [consensus.ErrDenied] if the node may not work on a durable queue.
-// Several Handle calls of one queue share its tasks. A nil h, or Workers that cannot be,
-// are an [*InvalidError].
+// Several Handle calls of one queue share its tasks, but only one of them may use a [Pool].
+// A nil h and invalid Workers are an [*InvalidError].
 func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	serial := w.N == 1 // a default of 1 depends on the machine, so no program can rely on it
 	w = w.withDefaults()
@@ -268,7 +268,10 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	if h == nil {
 		return q.failed("handle", check.Invalid("the Handler", "is nil"))
 	}
-	return q.serve(ctx, h, w.Use, executor.PoolOptions{N: w.N, Drain: w.Drain, Serial: serial})
+	if w.Pool != nil && q.cfg.Mode != Durable {
+		return q.failed("handle", check.Invalid("Workers.Pool", "needs a durable queue"))
+	}
+	return q.serve(ctx, h, w.Use, executor.PoolOptions{N: w.N, Drain: w.Drain, Serial: serial, Share: w.share()})
 }
 
 // serve is Handle for arguments that were checked.
@@ -288,6 +291,7 @@ func (q *Queue[T]) serve(ctx context.Context, h Handler[T], use []Middleware, w 
 // Wait returns the result of a task when it is finished, at once if it is already.
 // A failed task is no error of Wait: see Result.Err. [ErrNotFound]: the task never
 // was, or its retention has passed, or, volatile, its node is gone.
+// A handler in a [Pool] frees its worker while it waits, if ctx is derived from its own.
 func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 	r, err := q.executor.Source.Wait(ctx, id)
 	if err != nil {

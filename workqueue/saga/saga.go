@@ -133,6 +133,7 @@ func (s *Saga[T]) Get(ctx context.Context, id string) (Run[T], error) {
 // Wait returns a run once it is [Done], [Undone] or [Stuck]. None of these is an error: see
 // [Run].Status. Errors: [ErrNotFound], [consensus.ErrClosed], and the cause of ctx. After a deadline it
 // takes up to 250 ms more to add what the run is waiting for, such as a saga without workers.
+// A handler in a [workqueue.Pool] frees its worker while it waits, if ctx is derived from its own.
 func (s *Saga[T]) Wait(ctx context.Context, id string) (Run[T], error) {
 	r, err := s.ends.wait(ctx, id)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && errors.Is(err, context.Cause(ctx)) {

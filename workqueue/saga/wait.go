@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wait"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // recheckInterval is how often a waiter reads its run without cause, in case the key was deleted.
@@ -33,6 +34,8 @@ type endWatch struct {
 
 // wait returns the record of a run once it is finished or stuck.
 func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
+	var suspension executor.Suspension
+	defer suspension.End(ctx)
 	news := make(chan kv.Entry, 1)
 	e.enter(id, news)
 	defer e.leave(id, news)
@@ -48,6 +51,7 @@ func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
 				continue
 			}
 		}
+		suspension.Begin(ctx)
 		select {
 		case entry := <-news:
 			if entry.Rev > r.rev && strings.HasPrefix(entry.Key, finishedDir) {

@@ -57,6 +57,8 @@ func (d *Queue) Wait(ctx context.Context, id queuetype.TaskID) (queuetype.Result
 	if !ok {
 		return queuetype.Result{}, queuetype.ErrNotFound
 	}
+	var suspension executor.Suspension
+	defer suspension.End(ctx)
 	a := &d.awaited
 	ended := make(chan queuetype.Result, 1)
 	v := a.enter(n, ended)
@@ -79,6 +81,7 @@ func (d *Queue) Wait(ctx context.Context, id queuetype.TaskID) (queuetype.Result
 		if finished || err != nil {
 			return r, err
 		}
+		suspension.Begin(ctx) // not before: a handler keeps its worker if the task has finished
 		select {
 		case r := <-ended:
 			if final(&r) {

@@ -40,6 +40,7 @@ type hand struct {
 	total    uint64        // tasks that the session was ever given, by the newest word of the ledger
 	hunger   int           // what the ledger still gives us, as far as we know
 	wish     int           // the last one that it was sent
+	unfilled int           // at most so much of that wish was left after its commit; see readUnfilled
 	reader   uint64        // of that wish
 	asking   bool          // a Want is on its way
 	checking bool          // a QueryClaims is on its way
@@ -165,6 +166,9 @@ func (h *hand) drop() {
 	for _, c := range h.claims {
 		running = running || c.stage == started
 		h.move(c, closed)
+	}
+	if !h.borrowed() {
+		d.NoteSupply(true, 0)
 	}
 	if running {
 		d.WatchLost(h)

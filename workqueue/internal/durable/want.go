@@ -37,6 +37,9 @@ func (h *hand) adjust() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if !h.asking || h.hunger == 0 {
+		h.reportSupply()
+	}
 	// Two wishes on their way could overtake each other, and the ledger would believe the older.
 	// Whoever sends one looks again before it ends.
 	if h.asking || h.ctx.Err() != nil || !h.differs() {
@@ -54,6 +57,10 @@ func (h *hand) differs() bool {
 		return true
 	case n == h.hunger:
 		return false
+	case n > 0 && h.unfilled < h.hunger: // tasks are on their way
+		return false
+	case n < h.hunger && h.durable.Pooled() && target == h.durable.Capacity(): // other queues get those workers
+		return true
 	case n < h.hunger:
 		// A smaller wish is hardly worth a command: the tasks that come too many are handed back or
 		// run a moment later. Nobody working here any more, and a drain, are told at once. So is a
@@ -74,7 +81,7 @@ func (h *hand) ask() {
 	pause, said := 10*time.Millisecond, time.Time{}
 	for {
 		h.mu.Lock()
-		if h.ctx.Err() != nil || !h.differs() {
+		if h.reportSupply(); h.ctx.Err() != nil || !h.differs() {
 			h.asking = false
 			h.mu.Unlock()
 			h.durable.prowl() // the ledger knows our wish now, and may have had nothing
@@ -83,12 +90,13 @@ func (h *hand) ask() {
 		n, _ := h.desired()
 		reader := h.durable.Readers.ID.Load()
 		h.reader = reader
-		h.hunger, h.wish = n, n // before it is sent: news of what is given for it may come before the answer
+		h.hunger, h.wish, h.unfilled = n, n, n // before it is sent: news of what is given for it may come before the answer
 		h.mu.Unlock()
 		var err error
 		if n > 0 {
 			ctx, cancel := h.durable.engine.RequestContext(h.ctx, answerTime)
 			err = h.durable.declare(ctx, h)
+			h.durable.checkRefunds(ctx)
 			cancel()
 		}
 		if err == nil {
@@ -96,6 +104,7 @@ func (h *hand) ask() {
 		}
 		h.durable.refusal.note(err)
 		if err == nil {
+			h.readUnfilled()
 			pause = 10 * time.Millisecond
 			continue
 		}

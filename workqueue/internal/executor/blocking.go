@@ -14,6 +14,17 @@ import (
 // serial pool gets no extra worker, and a task keeps its claim under a Concurrency of one. Such
 // a handler blocks other tasks until it returns, which the log and the metrics show.
 
+// serialLimit names the limit of one that makes the workers serial, or is empty.
+func (w PoolOptions) serialLimit() string {
+	switch {
+	case w.Share != nil && w.Share.Pool.Size == 1:
+		return "Workers.Pool has 1 worker"
+	case w.Serial:
+		return "Workers.N is 1"
+	}
+	return ""
+}
+
 // countHung adds n to the hung workers of a serial pool, which is blocked while it has any.
 // Executor.mu is held.
 func (p *pool) countHung(n int) {
@@ -108,7 +119,7 @@ func (x *Executor) noteOnlySlot(j *Job, only bool) (claimed bool) {
 // setOnlySlot counts a hung handler as blocking, or stops doing so, and reports whether it has just
 // begun to count. A handler of a serial pool counts already. x.mu is held.
 func (x *Executor) setOnlySlot(h *hang, only bool) bool {
-	if h.serial || h.onlySlot == only {
+	if h.serial != "" || h.onlySlot == only {
 		return false
 	}
 	if h.onlySlot = only; only {

@@ -30,6 +30,9 @@ type Env struct {
 	// StealEpochs numbers the epochs of all thieves, so that they also rise when a queue is opened again.
 	StealEpochs atomic.Uint64
 
+	// RefundsStarts is set once the cluster is known to refund the Rate of a task that is handed back unstarted.
+	RefundsStarts atomic.Bool
+
 	// RemoteWorkers is set if Ledger has a method of that name. The workers are then other programs, which
 	// reserve tasks through the API. They have no Config, and they do not see a context end.
 	RemoteWorkers bool

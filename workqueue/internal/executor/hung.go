@@ -29,7 +29,7 @@ type hang struct {
 	batch    []*Job // all jobs of the call, which ends their attempts itself; nil unless it is a batch
 	replaced bool   // the pool has an extra worker
 	released bool   // the node no longer has the task, so the worker counts in Executor.stuck
-	serial   bool   // its pool is serial
+	serial   string // see pool.serial
 	onlySlot bool   // it counts as blocking because of a concurrency limit of one
 }
 
@@ -115,7 +115,7 @@ func (x *Executor) WatchLost(owner Owner) {
 }
 
 // markHung replaces the workers that still run one of the chosen jobs, or blocks their pool if it is
-// serial. See hang for released. It reports whether there is such a worker.
+// serial, and frees their slots in a shared pool. See hang for released. It reports whether there is such a worker.
 func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (some bool) {
 	if x.closed.Load() {
 		return false
@@ -134,10 +134,13 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 		}
 		if some = true; w.hang == nil {
 			w.hang = &hang{job: j, batch: w.hungWith, serial: w.pool.serial}
-			if w.pool.serial {
+			if w.hang.serial != "" {
 				w.pool.countHung(1)
 			} else {
 				w.hang.replaced = w.pool.addExtra()
+			}
+			if t := w.slot.Load(); t != nil {
+				t.noteHung(w.hang.replaced)
 			}
 			for _, j := range w.hang.jobs() {
 				x.hung[j.ID] = append(x.hung[j.ID], w.hang)
@@ -152,8 +155,8 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 	}
 	x.mu.Unlock()
 	for _, h := range found {
-		if h.serial {
-			x.logBlocking(h.job, "Workers.N is 1")
+		if h.serial != "" {
+			x.logBlocking(h.job, h.serial)
 			continue
 		}
 		effect := "its worker is not free"
@@ -205,7 +208,7 @@ func (w *worker) retired() bool {
 		x.stuck.Add(-1)
 	}
 	x.setOnlySlot(h, false)
-	if h.serial {
+	if h.serial != "" {
 		w.pool.countHung(-1)
 	}
 	if h.replaced {

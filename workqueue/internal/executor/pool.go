@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -24,6 +25,7 @@ type PoolOptions struct {
 	Drain  time.Duration
 	Batch  *BatchOptions // nil unless each worker runs batches
 	Serial bool          // only one call of the handler runs at a time, even if it hangs
+	Share  *Share        // nil unless the workers need the slots of a shared pool
 	single bool          // the one worker runs one task
 }
 
@@ -43,8 +45,9 @@ type pool struct {
 	gathering chan struct{}   // 1: the batch worker that takes jobs
 	size      int             // workers that were asked for
 	extra     int             // workers in place of hung ones; guarded by Executor.mu
-	serial    bool            // see PoolOptions.Serial
+	serial    string          // see PoolOptions.serialLimit
 	hung      int             // hung workers, if it is serial; guarded by Executor.mu
+	share     *Share          // see PoolOptions.Share
 	work      sync.WaitGroup
 }
 
@@ -64,7 +67,7 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 		handlers = context.WithValue(handlers, poolDoneKey{}, handlers.Done())
 	}
 	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
-	if p.serial = w.Serial; w.Batch != nil {
+	if p.serial, p.share = w.serialLimit(), w.Share; w.Batch != nil {
 		p.gathering = make(chan struct{}, 1)
 	}
 	// Counted before anything runs, so that Drain and Close wait for this call.
@@ -76,6 +79,13 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	defer told()
 	if ctx.Err() != nil { // or a worker could start a task before it hears of that
 		return nil
+	}
+	var shareChanged <-chan struct{}
+	if p.share != nil {
+		if !p.share.join(ctx, x, w.N) {
+			return fmt.Errorf("handle %q: %w", x.Name, check.Invalid("Workers.Pool", "is already set in another Handle call of this queue"))
+		}
+		shareChanged = p.share.changed
 	}
 	crew := make([]*worker, w.N)
 	for i := range crew {
@@ -97,14 +107,18 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	x.Source.Refill()
 
 	var err error
-	select {
-	case <-ctx.Done():
-	case err = <-p.denied:
-		err = fmt.Errorf("handle %q: %w", x.Name, err)
-	case <-e.Draining:
-		err = fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
-	case <-e.Ctx.Done():
-		err = fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
+	for err == nil && ctx.Err() == nil {
+		select {
+		case <-shareChanged:
+			p.share.adjust()
+		case <-ctx.Done():
+		case err = <-p.denied:
+			err = fmt.Errorf("handle %q: %w", x.Name, err)
+		case <-e.Draining:
+			err = fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
+		case <-e.Ctx.Done():
+			err = fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
+		}
 	}
 	x.Stopping.Add(1)
 	p.over.Store(true)
@@ -142,6 +156,9 @@ func (x *Executor) Abort(err error) {
 // dismiss takes the pool's workers off the executor, and with the last of them hands
 // back what is ready.
 func (x *Executor) dismiss(p *pool) {
+	if p.share != nil {
+		p.share.stop()
+	}
 	x.mu.Lock()
 	crew := x.crew()
 	all := make([]*worker, 0, len(crew))
@@ -152,6 +169,9 @@ func (x *Executor) dismiss(p *pool) {
 	}
 	x.workers.Store(&all)
 	x.mu.Unlock()
+	if p.share != nil {
+		p.share.leave()
+	}
 	buf := make([]*Job, ringSize)
 	for _, w := range crew { // a worker in its handler does not look at its ring for long
 		for n, again := 1, false; w.pool == p && (n > 0 || again); {
@@ -181,6 +201,10 @@ func (x *Executor) unload() {
 }
 
 func (p *pool) start(w *worker) {
+	if p.share != nil {
+		p.work.Go(w.pooledLoop)
+		return
+	}
 	if p.batch == nil {
 		p.work.Go(w.loop)
 		return
@@ -244,6 +268,7 @@ func (w *worker) attempt(ctx context.Context, j *Job) bool {
 	if last {
 		w.clockOut()
 	}
+	w.endSlot()
 	x.Source.End(j, *v)
 	// Asked for before the last one is gone, because an answer takes a commit or a round trip.
 	if low := int(x.LowWater.Load()); last && x.inbox.len() <= low && x.Ready() <= low {

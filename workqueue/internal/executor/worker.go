@@ -28,6 +28,7 @@ type worker struct {
 	turn     turn
 	current  atomic.Pointer[Job]
 	leash    atomic.Pointer[leash] // of the current job, if it is volatile
+	slot     atomic.Pointer[slot]  // of the current job, in a shared pool
 	leashes  []leash               // to be used
 	began    atomic.Int64          // the stint, Unix ns; 0 while there is none
 	suspect  atomic.Bool           // hang may be set

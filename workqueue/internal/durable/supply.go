@@ -1,0 +1,50 @@
+package durable
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// A queue in a shared pool keeps workers reserved while it asks for tasks, so the pool must learn when
+// no task will come. See [executor.SharedPool].
+
+// reportSupply tells the pool what has become of the last request. h.mu is held.
+func (h *hand) reportSupply() {
+	if h.durable.Pooled() && h.ctx.Err() == nil {
+		unfilled := min(h.hunger, h.unfilled) // -1 after a failed request, which must not keep workers either
+		h.durable.NoteSupply(unfilled != 0, h.hunger-unfilled)
+	}
+}
+
+// checkRefunds finds out whether a task that the pool hands back gets its start refunded to the Rate.
+func (d *Queue) checkRefunds(ctx context.Context) {
+	if e := d.engine; d.Pooled() && d.Options.Settings.Rate.Starts != 0 && !e.RefundsStarts.Load() && e.RequireVersion(ctx, version.Fifth) == nil {
+		e.RefundsStarts.Store(true)
+	}
+}
+
+// readUnfilled reads what is left of the request that was just answered. That answer can overtake its
+// tasks, and the pool must not consider the queue empty then.
+func (h *hand) readUnfilled() {
+	d := h.durable
+	if !d.Pooled() {
+		return
+	}
+	h.mu.Lock()
+	filled := h.hunger <= 0
+	h.mu.Unlock()
+	if filled {
+		return
+	}
+	ctx, cancel := d.engine.RequestContext(h.ctx, answerTime)
+	defer cancel()
+	res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryClaims, Session: h.session, Name: d.Name})
+	var a command.Assignment
+	if err == nil && refused(res) == nil && command.Decode(res.Body, &a) == nil {
+		h.mu.Lock()
+		h.unfilled = int(a.Want)
+		h.mu.Unlock()
+	}
+}

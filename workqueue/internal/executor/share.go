@@ -1,0 +1,142 @@
+package executor
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
+)
+
+// Share is the part that one Handle call has in a [SharedPool]. A queue has at most one.
+type Share struct {
+	Pool             *SharedPool
+	Weight, Priority int
+
+	executor *Executor
+	ctx      context.Context // of the Handle call
+	left     chan struct{}   // closed when the executor no longer has the share
+	starts   chan *slot      // to the workers; it has capacity for all of them
+	changed  wait.Signal     // the executor's Target may have changed
+
+	// Guarded by Pool.mu.
+	workers  int  // Workers.N, and those in place of hung ones
+	active   int  // handlers, with or without a slot
+	held     int  // slots
+	reserved int  // slots for tasks that are asked for
+	empty    bool // the task table has left a request unfilled
+	ending   bool // the current update ends an attempt, whose worker will call the source itself
+	turn     float64
+
+	withheld  atomic.Int64 // workers for which no task may be claimed
+	prefetch  atomic.Int64 // workers for which short tasks are claimed ahead
+	lastStart atomic.Int64 // Unix ns
+	spare     atomic.Bool  // see poolState
+	stalled   atomic.Bool
+}
+
+func (s *Share) slots() int { return s.held + s.reserved }
+
+// join reports false if another Handle call of the queue, whose context has not ended, has a share.
+func (s *Share) join(ctx context.Context, x *Executor, workers int) bool {
+	s.executor, s.ctx, s.workers, s.empty = x, ctx, workers, true
+	s.left, s.starts, s.changed = make(chan struct{}), make(chan *slot, workers), wait.NewSignal()
+	s.withheld.Store(int64(workers))
+	for !x.share.CompareAndSwap(nil, s) {
+		if other := x.share.Load(); other != nil {
+			if other.ctx.Err() == nil {
+				return false
+			}
+			<-other.left
+		}
+	}
+	s.Pool.update(func() { s.Pool.shares = append(s.Pool.shares, s) })
+	return true
+}
+
+// stop ends the reservations, and puts back the jobs that no worker has taken.
+func (s *Share) stop() {
+	s.Pool.update(func() { s.Pool.shares = without(s.Pool.shares, s) })
+	close(s.starts)
+	for t := range s.starts {
+		s.executor.inbox.unshift(t.job)
+		t.end()
+	}
+}
+
+// leave follows stop, once the workers are off the executor.
+func (s *Share) leave() {
+	s.executor.share.Store(nil)
+	close(s.left)
+}
+
+// start gives a slot and a waiting job to a worker. It reports false if no job waits.
+func (s *Share) start() bool {
+	var one [1]*Job
+	if s.executor.inbox.take(one[:]) == 0 {
+		return false
+	}
+	t := &slot{share: s, job: one[0]}
+	t.setHeld(true)
+	s.active++
+	s.lastStart.Store(time.Now().UnixNano())
+	s.starts <- t
+	return true
+}
+
+// publish sets what the executor's Capacity and Prefetch depend on.
+func (s *Share) publish(pool poolState) {
+	tasks, prefetch := s.active+s.reserved, int64(s.slots())
+	if s.empty && (!pool.mayStall || !s.executor.handBackCostsStart()) {
+		tasks++
+	}
+	if pool.stalled {
+		prefetch = 0
+	}
+	withheld := int64(max(s.workers-tasks, 0))
+	changed := s.withheld.Swap(withheld) != withheld
+	changed = s.prefetch.Swap(prefetch) != prefetch || changed
+	s.spare.Store(pool.spare)
+	s.stalled.Store(pool.stalled)
+	if changed && !s.ending || pool.stalled && s.executor.inbox.len() > 0 {
+		s.changed.Notify()
+	}
+	s.ending = false
+}
+
+// adjust applies what publish has set.
+func (s *Share) adjust() {
+	if s.stalled.Load() {
+		s.executor.handBackSurplus()
+	}
+	s.executor.Source.Refill()
+}
+
+// handBackCostsStart reports whether a task that is handed back unstarted counts against the queue's Rate.
+func (x *Executor) handBackCostsStart() bool {
+	return x.Options.Settings.Rate.Starts != 0 && !x.env.RefundsStarts.Load()
+}
+
+// Pooled reports whether a Handle call of the queue uses a [SharedPool].
+func (x *Executor) Pooled() bool { return x.share.Load() != nil }
+
+// UnbackedCapacity is the part of Capacity that only stands for the request of an empty queue, while its
+// pool has no slot to spare. Nothing should be stolen for it.
+func (x *Executor) UnbackedCapacity() int {
+	if s := x.share.Load(); s != nil && !s.spare.Load() {
+		return 1
+	}
+	return 0
+}
+
+// NoteSupply tells the queue's pool, if any, whether the task table has left a request unfilled, and how
+// many tasks are still on their way. The reservations of an empty queue go to other queues.
+func (x *Executor) NoteSupply(empty bool, coming int) {
+	if s := x.share.Load(); s != nil {
+		s.Pool.update(func() {
+			if s.empty = empty; empty {
+				s.reserved = min(s.reserved, coming+x.inbox.len())
+			}
+		})
+	}
+}

@@ -1,0 +1,39 @@
+package workqueue
+
+import (
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+// Pool limits how many handlers of several durable queues run at once in this process; see [Workers].
+// It needs no closing.
+//
+// A handler frees its worker while it waits with its own context in [Queue.Wait], in
+// [Queue.GroupProgress] or for a saga's run. It then takes the next free worker, and exceeds the limit only
+// if that context has ended. A hung handler frees its worker too, unless the pool has only one.
+type Pool struct{ shared executor.SharedPool }
+
+// NewPool returns a pool of n workers. [Queue.Handle] refuses the pool unless n is 1 to 65 536.
+func NewPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n}} }
+
+const maxWeight = 1_000_000
+
+func (w Workers) checkPool() error {
+	switch {
+	case w.Weight < 0 || w.Weight > maxWeight:
+		return check.Invalid("Workers.Weight", "is %d, not 0 to %d", w.Weight, maxWeight)
+	case w.Pool == nil && (w.Weight != 0 || w.Priority != 0):
+		return check.Invalid("Workers.Pool", "is nil, so Weight and Priority would have no effect")
+	case w.Pool != nil && (w.Pool.shared.Size < 1 || w.Pool.shared.Size > maxWorkers):
+		return check.Invalid("Workers.Pool", "has %d workers, not 1 to %d", w.Pool.shared.Size, maxWorkers)
+	}
+	return nil
+}
+
+// share returns nil for workers without a pool.
+func (w Workers) share() *executor.Share {
+	if w.Pool == nil {
+		return nil
+	}
+	return &executor.Share{Pool: &w.Pool.shared, Weight: max(w.Weight, 1), Priority: w.Priority}
+}
