@@ -54,8 +54,8 @@ type Config struct {
 
 	// MaxRequests, MaxStreams and MaxSessions limit what one caller has at a time on this handler.
 	// Calls that wait for a lock, a leadership or a task count as streams. Calls that renew or give
-	// back have MaxRequests of their own. MaxStreams also limits the different services that it looks up
-	// in a minute. The defaults are 256, 1024 and 1024.
+	// back have MaxRequests of their own, and WaitTask has MaxStreams of its own. MaxStreams also limits the
+	// different services that the caller looks up in a minute. The defaults are 256, 1024 and 1024.
 	//
 	// Above the defaults, the caller's memory for messages grows with MaxRequests and MaxStreams.
 	MaxRequests, MaxStreams, MaxSessions int

@@ -144,6 +144,18 @@ func TestACallerAtItsLimitIsRefusedAndCanStillRenew(t *testing.T) {
 	})
 }
 
+func TestCallsThatWaitForATaskLeaveItsWorkerAStream(t *testing.T) {
+	onOneNode(t, api.Config{MaxStreams: 1}, func(t *testing.T, _ *node.Node, c client) {
+		s, id := c.session(), c.ok("SubmitTask", submit).get("id")
+		waiter := c.start("WaitTask", `{"queue":"q","id":%q}`, id)
+		c.fails("caller-limit", "WaitTask", `{"queue":"q","id":%q}`, id)
+		task := c.ok("ReserveTask", `{"session":%q,"queue":"q"}`, s)
+		c.ok("Lock", lockL, s)
+		c.ok("FinishTask", `{"reservation":%q}`, task.get("task.reservation"))
+		require.Equal(t, "done", (<-waiter).get("state"))
+	})
+}
+
 func TestATokenFileIsReloadedUnlessItIsInvalid(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const token = "0123456789abcdef"

@@ -33,6 +33,11 @@ type route struct {
 	results [len(outcomes)]atomic.Uint64
 }
 
+// account returns where a call is counted.
+func (rt *route) account(c *caller) account {
+	return account{caller: c.Name, taskWaits: rt.name == "WaitTask"}
+}
+
 func (h *Handler) addRoutes() error {
 	h.routes, h.errors = map[string]*route{}, connect.NewErrorWriter(handlerOptions)
 	h.quotas.budgets.init(h.quotas.limits[ordinary], h.quotas.limits[waiting], func(c *caller, err error) { h.note(atLimit, c, err.Error()) })
@@ -93,13 +98,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method != http.MethodPost || kind == "" || kind == "application/x-www-form-urlencoded":
 		err = invalid("send a POST with Content-Type: application/json, or use gRPC")
 	default:
-		err = h.quotas.take(c.Name, rt.class)
+		err = h.quotas.take(rt.account(c), rt.class)
 	}
 	if err != nil {
 		_ = h.errors.Write(w, r, h.answer(rt, c, err)) // it fails if the caller has gone
 		return
 	}
-	defer h.quotas.release(c.Name, rt.class)
+	defer h.quotas.release(rt.account(c), rt.class)
 	h.serveWithin(rt, c, w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 }
 

@@ -179,16 +179,16 @@ func (h *Handler) countLookup(c *caller, name string) error {
 	if problem := command.NameProblem(name); problem != "" {
 		return invalid("the service's %s", problem)
 	}
-	if err := h.quotas.take(key.caller, lookups); err != nil {
+	if err := h.quotas.take(account{caller: key.caller}, lookups); err != nil {
 		return err
 	}
 	if _, counted := h.lookedUp.LoadOrStore(key, true); counted {
-		h.quotas.release(key.caller, lookups)
+		h.quotas.release(account{caller: key.caller}, lookups)
 		return nil
 	}
 	time.AfterFunc(time.Minute, func() {
 		h.lookedUp.Delete(key)
-		h.quotas.release(key.caller, lookups)
+		h.quotas.release(account{caller: key.caller}, lookups)
 	})
 	return nil
 }

@@ -97,12 +97,12 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 	if h.serving.Err() != nil {
 		return nil, errLeaving
 	}
-	if err := h.quotas.take(c.Name, sessions); err != nil {
+	if err := h.quotas.take(account{caller: c.Name}, sessions); err != nil {
 		return nil, err
 	}
 	cluster, err := h.keeper.OpenUnmanaged(ctx, ttl)
 	if err != nil {
-		h.quotas.release(c.Name, sessions)
+		h.quotas.release(account{caller: c.Name}, sessions)
 		return nil, err
 	}
 	s := &callerSession{h: h, id: h.name + "/" + rand.Text(), owner: c, cluster: cluster, closed: make(chan struct{}), heard: time.Now()}
@@ -116,7 +116,7 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 		s.err = s.close(ctx)
 		stopped()
 		h.sessions.remove(s)
-		h.quotas.release(c.Name, sessions)
+		h.quotas.release(account{caller: c.Name}, sessions)
 		close(s.closed)
 	})
 	return s.describe(c), nil
