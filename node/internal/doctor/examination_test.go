@@ -152,5 +152,5 @@ func TestDoctorSavesAPausedStateBeforeItRestoresAccessToTheStore(t *testing.T) {
 	e.NoQuorum, withBackups(e, 4, 0).Suspended = consensus.ErrNoQuorum, forming.Paused+" (generation 2)"
 	findings := e.diagnose()
 	require.Len(t, findings, 1)
-	require.Regexp(t, `backup save --stale.*move.*access to the backup store.*voters transfer`, findings[0].Action)
+	require.Regexp(t, `backup save .*--stale.*move.*access to the backup store.*voters transfer`, findings[0].Action)
 }
