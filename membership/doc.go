@@ -18,7 +18,7 @@
 // Who is a member is decided in roster.go, without a clock or a lock; list.go is its
 // shell, port.go and gossip.go its two sides to memberlist. Who has failed is decided in
 // detector.go, with monitor.go as its shell and ping.go for its messages. Others are found by seek.go,
-// at addresses from discover.go and beacon.go. A tool that is not a member copies the roster of one: observer.go and listing.go.
+// at addresses from discover.go and beacon.go. A client that is not a member copies the roster of one: observer.go and listing.go.
 //
 // # Invariants
 //
