@@ -103,7 +103,7 @@ func (q *Queue[T]) List(ctx context.Context, f Filter) iter.Seq2[TaskInfo, error
 			yield(TaskInfo{}, err)
 			return
 		}
-		if err := d.List(ctx, f, func(t *command.TaskInfo) bool { return yield(q.info(t, &f), nil) }); err != nil {
+		if err := q.list(ctx, d, f, func(t TaskInfo) bool { return yield(t, nil) }); err != nil {
 			yield(TaskInfo{}, q.failed("list", err))
 		}
 	}

@@ -147,17 +147,6 @@ func (e *Engine) checkWorker() error {
 	return nil
 }
 
-// takers says who has taken tasks of a queue from this node; nil if it is not open here.
-func (e *Engine) takers(queue string) []NodeLoad {
-	e.mu.Lock()
-	q := e.queues[queue]
-	e.mu.Unlock()
-	if q == nil {
-		return nil
-	}
-	return q.thief.Queue.Thieves()
-}
-
 // thieves returns those of all queues.
 func (e *Engine) thieves() (all []*steal.Thief) {
 	e.mu.Lock()

@@ -60,7 +60,7 @@ func (q *Queue[T]) Info(ctx context.Context, id TaskID) (info TaskInfo, err erro
 	case *durable.Queue:
 		if _, ok := taskid.ParseDurable(id); ok {
 			f := Filter{States: durable.AllStates, IDs: []TaskID{id}}
-			err = k.List(ctx, f, func(t *command.TaskInfo) bool { info = q.info(t, &f); return false })
+			err = q.list(ctx, k, f, func(t TaskInfo) bool { info = t; return false })
 		}
 	}
 	if err == nil && info.ID == "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
@@ -31,7 +32,18 @@ func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
 
 // Steals is [Queue.Steals] for tools: the queue need not be open on this node, and is not opened.
 func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
-	rows := []Steals{{From: e.env.Self, By: e.takers(queue)}}
+	rows := e.askMembers(ctx, queue, steal.RequestTimeout)
+	for i, row := range rows {
+		if rows[i].By = slices.DeleteFunc(row.By, row.marksPool); len(rows[i].By) == 0 {
+			rows[i].By = nil
+		}
+	}
+	return rows
+}
+
+// askMembers returns the ownRow of every living member, by name.
+func (e *Engine) askMembers(ctx context.Context, queue string, patience time.Duration) []Steals {
+	rows := []Steals{{From: e.env.Self, By: e.ownRow(queue)}}
 	for _, p := range e.env.Peers.List() {
 		if p.Alive && p.Name != e.env.Self {
 			rows = append(rows, Steals{From: p.Name})
@@ -42,7 +54,7 @@ func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 		r := &rows[1+i]
 		asked.Go(func() {
 			var a peermsg.StealsResponse
-			err := peermsg.Call(ctx, e.env.Peers, e.env.Stretch(steal.RequestTimeout), r.From, peermsg.MethodSteals, &peermsg.StealsRequest{Queue: queue}, &a)
+			err := peermsg.Call(ctx, e.env.Peers, e.env.Stretch(patience), r.From, peermsg.MethodSteals, &peermsg.StealsRequest{Queue: queue}, &a)
 			r.By, r.Err = a.By, err
 		})
 	}
@@ -56,5 +68,5 @@ func (e *Engine) onRow(_ context.Context, _ string, _ uint64, req []byte) ([]byt
 	if err := peermsg.Decode(req, &m); err != nil {
 		return nil, err
 	}
-	return peermsg.Encode(&peermsg.StealsResponse{By: e.takers(m.Queue)}), nil
+	return peermsg.Encode(&peermsg.StealsResponse{By: e.ownRow(m.Queue)}), nil
 }

@@ -95,6 +95,11 @@ func (s *store) stats(ctx context.Context) (q command.QueueStats, err error) {
 	if err == nil {
 		err = decodeAnswer(res, &q)
 	}
+	if err == nil && len(q.Workers) == 0 && q.Ready+q.Scheduled+q.Retry > 0 { // the table omits workers that wait for a pool
+		for _, node := range s.host.Queues().PoolNodes(ctx, Prefix+s.name) {
+			q.Workers = append(q.Workers, command.WorkerLoad{Node: node})
+		}
+	}
 	return q, err
 }
 

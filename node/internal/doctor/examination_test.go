@@ -49,7 +49,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 	waiting := func(reason workqueue.WaitReason, undecodable int) func(*examination) {
 		return func(e *examination) {
 			queue(node.QueueReport{Ready: 1, Oldest: time.Hour})(e)
-			e.backlogs = map[string]backlog{"mail": {1, undecodable, []inspect.Task{{ID: "d7", WaitReason: reason, Why: "Because."}}}}
+			e.backlogs = map[string]backlog{"mail": {workers: 1, undecodable: undecodable, oldest: []inspect.Task{{ID: "d7", WaitReason: reason, Why: "Because."}}}}
 		}
 	}
 	for want, change := range map[string]func(*examination){

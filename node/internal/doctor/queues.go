@@ -17,6 +17,7 @@ import (
 type backlog struct {
 	workers, undecodable int
 	oldest               []inspect.Task // the first ready tasks
+	pooled               bool           // nothing runs, and a node handles the queue with a pool
 }
 
 func (d *Doctor) readQueues(ctx context.Context, e *examination) error {
@@ -37,7 +38,8 @@ func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 	for _, q := range queues {
 		if q.Undecodable > 0 || q.Oldest > longWait {
 			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
-			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks}
+			pooled := q.Running == 0 && q.Workers > 0 && len(d.node.Queues().PoolNodes(ctx, q.Name)) > 0
+			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks, pooled: pooled}
 		}
 	}
 	return err
@@ -103,6 +105,8 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 			action = "Raise that limit as 'clatter queues set --help' describes, or remove the overrides with " + Command("queues reset", q.Name) + "."
 		}
 		e.reportOn(q.Name, Warning, "queue_backlog", action, "%s %s", waits, first.Why)
+	case b.pooled:
+		e.reportOn(q.Name, Warning, "queue_backlog", "Enlarge the pool, add nodes, or raise the queue's Workers.Priority.", "%s It shares a pool of workers, which other queues keep busy.", waits)
 	case q.Running == 0:
 		why := Command("tasks list --state ready", q.Name) + " lists the waiting tasks."
 		if first.ID != "" {

@@ -87,6 +87,7 @@ func (in *Inspector) Queues(ctx context.Context, prefix string) ([]Queue, error)
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
+	in.countPoolNodes(ctx, all)
 	return all, nil
 }
 
@@ -185,6 +186,12 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 	}
 	for _, n := range s.Nodes {
 		d.Nodes = append(d.Nodes, Worker{Node: n.Node, Running: n.Running, Wants: n.Wants})
+	}
+	if d.seemsUnattended() {
+		for _, node := range in.engine.PoolNodes(ctx, name) {
+			d.Nodes = append(d.Nodes, Worker{Node: node})
+		}
+		d.Workers = len(d.Nodes)
 	}
 	for _, c := range crons {
 		d.Crons = append(d.Crons, Schedule{

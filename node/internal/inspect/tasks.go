@@ -183,6 +183,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 		return Page{}, err
 	}
 	page, limit := Page{Tasks: []Task{}}, min(cmp.Or(s.Limit, defaultPage), MaxPage)
+	read := in.taskReader(ctx, queue)
 	for i, size := 0, 0; i < maxQueries && size < maxPageBytes && len(page.Tasks) < limit; i++ {
 		var list command.TaskList
 		q.Limit = uint64(limit - len(page.Tasks))
@@ -191,7 +192,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 		}
 		for i := range list.Tasks {
 			// A node of the first release ignores the key.
-			if t := taskOf(queue, &list.Tasks[i]); s.Key == "" || s.Key == t.OrderKey || s.Key == t.UniqueKey || s.Key == t.FairKey {
+			if t := read(&list.Tasks[i]); s.Key == "" || s.Key == t.OrderKey || s.Key == t.UniqueKey || s.Key == t.FairKey {
 				if m := &list.Tasks[i]; s.Payloads {
 					t.Payload, t.Result = ToJSON(m.Payload), ToJSON(m.Value)
 					size += len(t.Payload) + len(t.Result)
@@ -224,7 +225,7 @@ func (in *Inspector) Task(ctx context.Context, queue, id string) (Task, error) {
 		return Task{}, fmt.Errorf("task %s of %s: %w", display.Name(id), display.Quote(queue), err)
 	}
 	m := &list.Tasks[0]
-	t := taskOf(queue, m)
+	t := in.taskReader(ctx, queue)(m)
 	t.Payload, t.Result = ToJSON(m.Payload), ToJSON(m.Value)
 	return t, nil
 }

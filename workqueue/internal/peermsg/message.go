@@ -322,7 +322,7 @@ type StealsRequest struct{ Queue string }
 
 func (m *StealsRequest) fields(s *scribe) { s.str(&m.Queue) }
 
-// StealsResponse lists the nodes that took tasks.
+// StealsResponse lists the nodes that took tasks, and the sender itself if it handles the queue with a pool.
 type StealsResponse struct{ By []queuetype.NodeLoad }
 
 func (m *StealsResponse) fields(s *scribe) {
