@@ -63,6 +63,7 @@ const (
 type plan struct {
 	nodes, voters int
 	queues        [2]queuePlan
+	poolSize      int // of the pool that a node's Handle calls of durable queues share; 0 is none
 	options       []taskOption
 	behaviors     []behavior
 	actions       []action
@@ -78,6 +79,7 @@ type queuePlan struct {
 }
 
 func (p *queuePlan) volatile() bool           { return p.config.Mode == workqueue.Volatile }
+func (p *queuePlan) pooled(node int) bool     { return p.workers.Pool != nil && p.kinds[node] == single }
 func (p *queuePlan) has(kind workerKind) bool { return slices.Contains(p.kinds, kind) }
 
 func drawPlan(d dice) plan {
@@ -97,7 +99,21 @@ func drawPlan(d dice) plan {
 	if d.oneIn(5) {
 		p.deletion = &workqueue.DeleteOptions{Force: !d.oneIn(3)}
 	}
+	if d.oneIn(3) {
+		p.drawPool(d)
+	}
 	return p
+}
+
+// drawPool also makes sure that the first node uses the pool. Each node replaces it with one of its own.
+func (p *plan) drawPool(d dice) {
+	p.poolSize = 1 + d.IntN(4)
+	for i := range p.queues {
+		if q := &p.queues[i]; !q.volatile() {
+			q.kinds[0] = single
+			q.workers.Pool, q.workers.Weight, q.workers.Priority = workqueue.NewPool(p.poolSize), d.IntN(4), d.IntN(2)
+		}
+	}
 }
 
 func drawQueue(d dice, nodes int, volatile bool) queuePlan {
@@ -154,7 +170,7 @@ func drawOverrides(d dice) (o workqueue.Overrides) {
 }
 
 func (p plan) String() string {
-	s := fmt.Sprintf("%d nodes, %d voters, faults %v, behaviors %v", p.nodes, p.voters, p.faults, p.behaviors)
+	s := fmt.Sprintf("%d nodes, %d voters, pool of %d, faults %v, behaviors %v", p.nodes, p.voters, p.poolSize, p.faults, p.behaviors)
 	for i, q := range p.queues {
 		s += fmt.Sprintf("\nq%d: %v %+v %+v %+v", i, q.kinds, q.workers, q.batch, q.config)
 	}

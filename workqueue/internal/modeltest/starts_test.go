@@ -89,6 +89,25 @@ func (m *model) checkWorker(a *attempt) {
 		}
 	}
 	m.check(busy <= most, "Workers.N", x, busy)
+	if w.pool != nil {
+		m.checkPool(a)
+	}
+}
+
+func (m *model) checkPool(a *attempt) {
+	w, busy := a.worker, 1
+	for b := range m.running {
+		if b.worker.pool == w.pool && (b.ctx.Err() == nil || m.plan.poolSize == 1) {
+			busy++
+		}
+	}
+	m.check(busy <= m.plan.poolSize, "the size of a Pool", a.task, busy)
+	for _, y := range m.tasks {
+		q, longest := y.queue, 2*m.startLag(y.queue)
+		if q.pooled(w.node) && q.workers.Priority > w.queue.workers.Priority && !q.throttled() && !m.busy(q, w.node) && time.Since(q.lastBusy[w.node]) > longest {
+			m.check(m.readyFor(y) < longest, "Workers.Priority", a.task, y.id)
+		}
+	}
 }
 
 func (m *model) checkPredecessors(x *task) {

@@ -23,6 +23,10 @@ func limited(override, configured int) bool {
 	return limit != 0 && limit != workqueue.Unlimited
 }
 
+func (q *queue) throttled() bool {
+	return limited(q.overrides.Concurrency, q.config.Concurrency) || limited(q.overrides.Rate.Starts, q.config.Rate.Starts)
+}
+
 // checkPriority allows for the time from the claim to the start of both tasks.
 func (m *model) checkPriority(x *task) {
 	if x.started || x.affine {
@@ -38,12 +42,18 @@ func (m *model) checkIdleWorkers() {
 	defer m.lock()()
 	for _, x := range m.tasks {
 		q, longest := x.queue, m.startLag(x.queue)+500*time.Millisecond
-		if m.readyFor(x) < longest || limited(q.overrides.Concurrency, q.config.Concurrency) || limited(q.overrides.Rate.Starts, q.config.Rate.Starts) {
+		if m.readyFor(x) < longest || q.throttled() {
 			continue
 		}
-		for i, last := range q.lastBusy {
+		for i := range m.plan.nodes {
 			barred := q.volatile() && i != x.home && (q.config.Steal.Off || q.config.Steal.SameZone)
-			m.check(barred || time.Since(last) < longest || m.busy(q, i), "no task waits while a node idles", x, i)
+			occupied := false
+			for _, other := range m.queues {
+				if other == q || other.pooled(i) && q.pooled(i) {
+					occupied = occupied || time.Since(other.lastBusy[i]) < longest || m.busy(other, i)
+				}
+			}
+			m.check(barred || occupied, "no task waits while a node idles", x, i)
 		}
 	}
 }

@@ -19,22 +19,29 @@ type worker struct {
 	node   int
 	queue  *queue
 	handle *workqueue.Queue[int]
+	pool   *workqueue.Pool // nil unless it shares its workers
 }
 
 func (m *model) startWorkers(i int) {
 	ctx, stop := context.WithCancel(m.t.Context())
 	m.stops[i] = stop
-	n := m.cluster.Node(i)
+	n, pool := m.cluster.Node(i), workqueue.NewPool(m.plan.poolSize)
 	for _, q := range m.queues {
 		h, err := workqueue.Open[int](n, q.name, q.config)
 		require.NoError(m.t, err)
 		q.handles[i] = h
 		w := &worker{kind: q.kinds[i], node: i, queue: q, handle: h}
+		workers := q.workers
+		if q.pooled(i) {
+			w.pool, workers.Pool = pool, pool
+		} else {
+			workers.Pool, workers.Weight, workers.Priority = nil, 0, 0
+		}
 		switch w.kind {
 		case single:
-			m.workers.Go(func() { m.stopped(ctx, h.Handle(ctx, m.handler(w), q.workers)) })
+			m.workers.Go(func() { m.stopped(ctx, h.Handle(ctx, m.handler(w), workers)) })
 		case batch:
-			m.workers.Go(func() { m.stopped(ctx, h.HandleBatch(ctx, m.batchHandler(w), q.batch, q.workers)) })
+			m.workers.Go(func() { m.stopped(ctx, h.HandleBatch(ctx, m.batchHandler(w), q.batch, workers)) })
 		case reserved:
 			for range q.workers.N {
 				m.workers.Go(func() { m.stopped(ctx, m.reserveLoop(ctx, w)) })
