@@ -24,6 +24,7 @@ type Share struct {
 	active   int  // handlers, with or without a slot
 	held     int  // slots
 	reserved int  // slots for tasks that are asked for
+	expected int  // tasks that recent ends may release; see expectSuccessor
 	empty    bool // the task table has left a request unfilled
 	ending   bool // the current update ends an attempt, whose worker will call the source itself
 	turn     float64
@@ -76,18 +77,42 @@ func (s *Share) start() bool {
 	if s.executor.inbox.take(one[:]) == 0 {
 		return false
 	}
-	t := &slot{share: s, job: one[0]}
+	t := &slot{share: s, job: one[0], began: time.Now()}
 	t.setHeld(true)
 	s.active++
-	s.lastStart.Store(time.Now().UnixNano())
+	s.lastStart.Store(t.began.UnixNano())
 	s.starts <- t
 	return true
+}
+
+// expectSuccessor lets the queue reserve one slot for a moment even if it is empty. The end of an attempt
+// can release a task, under Concurrency or an order key, but only a commit later, and a queue with a lower
+// priority would have the slot by then. The moment is a twentieth of the attempt, which limits the waste.
+func (s *Share) expectSuccessor(ran time.Duration) {
+	patience := min(ran/20, shedAfter)
+	if patience < time.Millisecond || s.spare.Load() {
+		return
+	}
+	s.expected++
+	time.AfterFunc(patience, func() {
+		s.Pool.update(func() {
+			s.expected--
+			s.trimReservations(0)
+		})
+	})
+}
+
+// trimReservations frees the slots of an empty queue that no task will use.
+func (s *Share) trimReservations(coming int) {
+	if s.empty {
+		s.reserved = min(s.reserved, coming+s.expected+s.executor.inbox.len())
+	}
 }
 
 // publish sets what the executor's Capacity and Prefetch depend on.
 func (s *Share) publish(pool poolState) {
 	tasks, prefetch := s.active+s.reserved, int64(s.slots())
-	if s.empty && (!pool.mayStall || !s.executor.handBackCostsStart()) {
+	if s.empty && s.reserved == 0 && (!pool.mayStall || !s.executor.handBackCostsStart()) {
 		tasks++
 	}
 	if pool.stalled {
@@ -134,9 +159,8 @@ func (x *Executor) UnbackedCapacity() int {
 func (x *Executor) NoteSupply(empty bool, coming int) {
 	if s := x.share.Load(); s != nil {
 		s.Pool.update(func() {
-			if s.empty = empty; empty {
-				s.reserved = min(s.reserved, coming+x.inbox.len())
-			}
+			s.empty = empty
+			s.trimReservations(coming)
 		})
 	}
 }

@@ -93,7 +93,7 @@ func (p *SharedPool) assign() (spare bool) {
 // that is the one with the fewest slots for its weight.
 func (p *SharedPool) next() (best *Share) {
 	for _, s := range p.shares {
-		if s.active+s.reserved >= s.workers || s.empty && s.executor.inbox.len() == 0 {
+		if s.active+s.reserved >= s.workers || s.empty && s.reserved >= s.expected && s.executor.inbox.len() == 0 {
 			continue
 		}
 		if best == nil || cmp.Or(

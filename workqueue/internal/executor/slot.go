@@ -3,12 +3,14 @@ package executor
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // slot is the right of one attempt to run in a [SharedPool], whose mutex guards it.
 type slot struct {
 	share    *Share
 	job      *Job
+	began    time.Time
 	held     bool
 	retired  bool          // it is never held again
 	replaced bool          // its handler hangs, and the queue has an extra worker
@@ -75,6 +77,9 @@ func (t *slot) setHeld(held bool) {
 func (t *slot) end() {
 	s := t.share
 	s.Pool.update(func() {
+		if t.held {
+			s.expectSuccessor(time.Since(t.began))
+		}
 		t.setHeld(false)
 		t.retired, s.ending = true, true
 		if s.active--; t.replaced {
