@@ -20,6 +20,7 @@
 //   - [Queue.Submit], [Queue.SubmitSlice] and [Queue.SubmitAll] take options such as [Delay], [Priority], [OrderKey], [Unique], [After] and [InTx].
 //   - [Queue.Wait] returns the result of a task, and [Queue.Cancel] stops it.
 //   - A [Handler] can return [Snooze], [RetryAfter], [Dead] or [Discard] to choose what happens next.
+//   - A [Pool] shares workers between queues, by weight and priority.
 //   - [Queue.Reserve] gives one task to a loop of your own.
 //   - [Queue.Cron] submits tasks on a schedule.
 //   - [Queue.Stats], [Queue.List], [Queue.Info], [Queue.Pause], [Queue.Redrive] and [Queue.Purge] are for operators.
