@@ -220,17 +220,23 @@ func settle(idle time.Duration) (heap, goroutines int) {
 	return int(m.HeapAlloc), goroutines
 }
 
-// measure compares the process after count uses with the process after a tenth of them.
+// measure compares the heap after count uses with that after a tenth of them, which fills the caches. It
+// compares the goroutines with those after the first use, which starts the ones that a node needs only once.
 func (c *churn) measure(count, bytesEach int, idle time.Duration, use func(i int)) {
-	for i := range count / 10 {
-		use(i)
-	}
+	use(0)
 	heap, goroutines := settle(idle)
-	for i := count / 10; i < count; i++ {
+	first := 1
+	if count >= 100 { // in a smaller run, the heap's tolerance covers the caches
+		for ; first < count/10; first++ {
+			use(first)
+		}
+		heap, _ = settle(idle)
+	}
+	for i := first; i < count; i++ {
 		use(i)
 	}
 	heapAfter, goroutinesAfter := settle(idle)
-	c.Logf("from %d to %d: %+d KiB, %+d goroutines", count/10, count, (heapAfter-heap)>>10, goroutinesAfter-goroutines)
+	c.Logf("from %d to %d: %+d KiB; since the first: %+d goroutines", first, count, (heapAfter-heap)>>10, goroutinesAfter-goroutines)
 	require.LessOrEqual(c, goroutinesAfter, goroutines)
 	require.Less(c, heapAfter-heap, 512<<10+count*bytesEach)
 }
