@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -125,9 +126,20 @@ func (o operator) awaitReady(hosts ...int) {
 	}
 }
 
-// awaitAdvice waits until both the readiness probe of a node and doctor match a pattern.
+var pointsToLeader = regexp.MustCompile(`see the log of its leader, fleet-(\d+)`)
+
+// awaitAdvice waits until both the readiness probe of a node and doctor match a pattern. Only the leader
+// of a new cluster reads the store, so the probe is asked there if the node points to it.
 func (o operator) awaitAdvice(host int, pattern string) []string {
-	o.awaitText("/readyz", pattern+".*status 503$", func() string { return o.readiness(host) })
+	o.awaitText("/readyz", pattern+".*status 503$", func() string {
+		answer := o.readiness(host)
+		if match := pointsToLeader.FindStringSubmatch(answer); match != nil {
+			leader, err := strconv.Atoi(match[1])
+			require.NoError(o.t, err)
+			return o.readiness(leader)
+		}
+		return answer
+	})
 	return o.awaitDoctor(host, pattern)
 }
 
