@@ -151,6 +151,46 @@ func TestWeightsDivideThePoolsWorkers(t *testing.T) {
 	}
 }
 
+func TestWeightsHoldWithMoreBusyQueuesThanWorkers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	const size, slowQueues, window = 10, 12, 10 * time.Second
+	for _, weight := range []int{1, 2, 18} {
+		bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+			pool := NewPool(size)
+			var quick usage
+			var slow [slowQueues]usage
+			for i := range slow {
+				length := time.Second + time.Duration(i)*10*time.Millisecond
+				handleQueue(t, nodes[0], fmt.Sprint("slow", i), Config{}, Workers{Pool: pool}, working(length, &slow[i])).fill(t, 20)
+			}
+			handleQueue(t, nodes[0], "quick", Config{}, Workers{Pool: pool, Weight: weight}, working(100*time.Millisecond, &quick)).fill(t, 1000)
+			pass(2 * time.Second)
+			before := quick.now().busy
+			pass(window)
+			share := float64(size*weight) / float64(weight+slowQueues)
+			// At each end of the window, a queue may be ahead or behind by one slow task.
+			assert.InDelta(t, share, float64(quick.now().busy-before)/float64(window), 0.2, "weight %d", weight)
+			for i := range slow {
+				assert.GreaterOrEqual(t, slow[i].now().starts, 3, "queue %d beside a weight of %d", i, weight)
+			}
+		})
+	}
+}
+
+func TestAQueueOwesNothingForWorkersThatNobodyElseWanted(t *testing.T) {
+	poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		pool := NewPool(1)
+		var early, late usage
+		q := handleQueue(t, nodes[0], "late", Config{}, Workers{Pool: pool}, working(time.Second, &late))
+		handleQueue(t, nodes[0], "early", Config{}, Workers{Pool: pool}, working(time.Second, &early)).fill(t, 50)
+		pass(20500 * time.Millisecond)
+		q.fill(t, 50)
+		pass(10 * time.Second)
+		require.InDelta(t, 5, late.now().starts, 1)
+	})
+}
+
 func TestWeightsTakeTurnsInAPoolOfOne(t *testing.T) {
 	t.Parallel()
 	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {

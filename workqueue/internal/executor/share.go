@@ -27,7 +27,8 @@ type Share struct {
 	expected int  // tasks that recent ends may release; see expectSuccessor
 	empty    bool // the task table has left a request unfilled
 	ending   bool // the current update ends an attempt, whose worker will call the source itself
-	turn     float64
+
+	lead float64 // slot time for each unit of weight, in ns, that it has had more than a waiting queue
 
 	withheld  atomic.Int64 // workers for which no task may be claimed
 	prefetch  atomic.Int64 // workers for which short tasks are claimed ahead

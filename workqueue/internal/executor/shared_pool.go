@@ -2,6 +2,7 @@ package executor
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"time"
 )
@@ -21,8 +22,10 @@ type SharedPool struct {
 
 	mu          sync.Mutex // guards what follows, and the shares and slots; taken after the locks of a Source and an Executor
 	shares      []*Share
-	held        int         // slots, including those of handlers whose Handle call has ended
-	resuming    []*slot     // whose handlers have finished waiting, the oldest first
+	held        int      // slots, including those of handlers whose Handle call has ended
+	resuming    []*slot  // whose handlers have finished waiting, the oldest first
+	scratch     []*Share // for contenders
+	lastUpdate  time.Time
 	lastFree    time.Time   // when a slot was last free
 	lastStalled time.Time   // when the pool was last seen stalled
 	stallTimer  *time.Timer // nil unless it runs
@@ -39,6 +42,8 @@ func (p *SharedPool) update(change func()) {
 	if wasFull && now.Sub(p.lastFree) >= shedAfter {
 		p.lastStalled = now
 	}
+	p.charge(now.Sub(p.lastUpdate))
+	p.lastUpdate = now
 	change()
 	if !wasFull || !p.full() {
 		p.lastFree = now
@@ -81,7 +86,7 @@ func (p *SharedPool) assign() (spare bool) {
 		if s == nil {
 			return true
 		}
-		if p.passTurn(s); !s.start() {
+		if !s.start() {
 			s.reserved++
 			reserved++
 		}
@@ -89,32 +94,66 @@ func (p *SharedPool) assign() (spare bool) {
 	return false
 }
 
-// next returns the share that should get a free slot, or nil if none can use one. Within a priority,
-// that is the one with the fewest slots for its weight.
-func (p *SharedPool) next() (best *Share) {
+// contenders returns the shares of the highest priority that can use another slot. The result is valid
+// until the next call.
+func (p *SharedPool) contenders() []*Share {
+	clear(p.scratch)
+	all := p.scratch[:0]
 	for _, s := range p.shares {
-		if s.active+s.reserved >= s.workers || s.empty && s.reserved >= s.expected && s.executor.inbox.len() == 0 {
-			continue
+		switch {
+		case s.active+s.reserved >= s.workers, s.empty && s.reserved >= s.expected && s.executor.inbox.len() == 0:
+		case len(all) == 0, s.Priority == all[0].Priority:
+			all = append(all, s)
+		case s.Priority > all[0].Priority:
+			clear(all)
+			all = append(all[:0], s)
 		}
-		if best == nil || cmp.Or(
-			cmp.Compare(best.Priority, s.Priority),
-			cmp.Compare(int64(s.slots())*int64(best.Weight), int64(best.slots())*int64(s.Weight)),
-			cmp.Compare(s.turn, best.turn),
-		) < 0 {
-			best = s
+	}
+	p.scratch = all
+	return all
+}
+
+// next returns the share that should get a free slot, or nil if none can use one. The weights entitle
+// each contender to a part of their slots. Whole slots of that part come first. A fraction of a slot is
+// served over time, so that weights also count when there are fewer slots than queues.
+func (p *SharedPool) next() (best *Share) {
+	all := p.contenders()
+	if len(all) == 0 {
+		return nil
+	}
+	p.rebase(all)
+	slots, weights := int64(1), int64(0)
+	for _, s := range all {
+		slots, weights = slots+int64(s.slots()), weights+int64(s.Weight)
+	}
+	bestIsWhole := false
+	for _, s := range all {
+		lacks := slots*int64(s.Weight) - int64(s.slots())*weights // in units of 1/weights of a slot
+		whole := lacks >= weights
+		if lacks > 0 && (best == nil || whole && !bestIsWhole || whole == bestIsWhole && s.lead < best.lead) {
+			best, bestIsWhole = s, whole
 		}
 	}
 	return best
 }
 
-// passTurn records that chosen has got a slot. Turns decide ties, as in stride scheduling, so that
-// weights also count when there are fewer slots than queues. A queue saves up no turns while it is empty.
-func (p *SharedPool) passTurn(chosen *Share) {
-	elapsed := chosen.turn
+// charge adds elapsed to the leads of the shares that use slots while another one wants more.
+func (p *SharedPool) charge(elapsed time.Duration) {
+	all := p.contenders()
 	for _, s := range p.shares {
-		if s.Priority == chosen.Priority {
-			s.turn = max(s.turn-elapsed, 0)
+		if len(all) > 0 && s.Priority == all[0].Priority && (len(all) > 1 || s != all[0]) {
+			s.lead += float64(elapsed) * float64(s.slots()) / float64(s.Weight)
 		}
 	}
-	chosen.turn = 1 / float64(chosen.Weight)
+}
+
+// rebase makes the smallest lead of the contenders 0, so that a queue saves up nothing while it is empty.
+func (p *SharedPool) rebase(contenders []*Share) {
+	last := slices.MinFunc(contenders, func(a, b *Share) int { return cmp.Compare(a.lead, b.lead) })
+	least := last.lead
+	for _, s := range p.shares {
+		if s.Priority == last.Priority {
+			s.lead = max(s.lead-least, 0)
+		}
+	}
 }
