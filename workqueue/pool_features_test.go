@@ -211,6 +211,28 @@ func TestAPoolGoesOnAfterALostSession(t *testing.T) {
 	})
 }
 
+func TestAPoolAsksForNoTasksWhileHandlersOfALostSessionFillIt(t *testing.T) {
+	poolBubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		stopping, release := context.WithCancel(t.Context())
+		defer release()
+		q := handleQueue(t, nodes[0], "q", Config{Lease: 30 * time.Second}, Workers{Pool: NewPool(2)}, func(context.Context, *Task[load]) error {
+			<-stopping.Done()
+			return nil
+		})
+		q.fill(t, 10)
+		pass(time.Second)
+		w.set(func() { w.noQuorum = true })
+		pass(36 * time.Second)
+		w.set(func() { w.noQuorum = false })
+		before := queueCommands(w)
+		pass(12 * time.Second) // the node has a new session, and the handlers do not count as hung yet
+		require.Less(t, queueCommands(w)-before, 10)
+		release()
+		pass(time.Second)
+		require.Equal(t, 10, statsOf(t, q.Queue).Done)
+	})
+}
+
 func TestADrainingHandlerKeepsItsWorkerAndHandleCanBeCalledAgain(t *testing.T) {
 	poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
 		w := Workers{Pool: NewPool(2), Drain: 2 * time.Second}

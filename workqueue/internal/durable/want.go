@@ -21,7 +21,13 @@ func (h *hand) desired() (n, target int) {
 	if h.durable.engine.IsDraining() || len(h.claims)-h.open > maxBehind {
 		return 0, target
 	}
-	return max(target-h.busy(), 0), target
+	busy := h.busy()
+	// Handlers that outlive their claims keep their workers. A full pool would hand back at once what was
+	// claimed in their place, again and again.
+	if h.durable.Pooled() {
+		busy = max(busy, h.durable.JobCount())
+	}
+	return max(target-busy, 0), target
 }
 
 // busy is how many tasks wait or run on this node, borrowed ones included. h.mu is held.
