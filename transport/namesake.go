@@ -98,6 +98,10 @@ func (t *Transport) unique(ctx context.Context, who Peer) error {
 	if !ok || first.boot >= who.Boot || first.addr == netip.AddrPortFrom(who.Addr.Addr().Unmap(), who.Addr.Port()) || t.seenBoot(who) {
 		return nil
 	}
+	// A client that took the name while its member was down would answer in that member's place.
+	if holder := t.current(who.Name, ctl); holder != nil && holder.client {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, namesakePatience)
 	defer cancel()
 	// Nobody answers this method: that the node refuses it is what shows that it lives.
