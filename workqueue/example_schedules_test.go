@@ -55,8 +55,9 @@ func addSchedule(ctx context.Context, q *workqueue.Queue[string], name, expressi
 	return nil
 }
 
+// removeSchedule accepts that another worker was first, and a key that is not a valid name of a schedule.
 func removeSchedule(ctx context.Context, q *workqueue.Queue[string], name string) error {
-	if err := q.RemoveCron(ctx, name); !errors.Is(err, workqueue.ErrNoSchedule) { // another worker may have been first
+	if err := q.RemoveCron(ctx, name); !errors.Is(err, workqueue.ErrNoSchedule) && !errors.Is(err, consensus.ErrInvalid) {
 		return err
 	}
 	return nil
