@@ -2,5 +2,5 @@
 //
 // They put the real decisions into a model of up to five nodes and a store, and visit every state that a
 // bounded number of faults can lead to. Raft, gossip and the callers that collect the evidence are modelled.
-// Package consensus/internal/core/sim/planted shows that the tests notice a bug in each rule. See docs/simulator.md.
+// Package consensus/internal/core/sim/planted shows that the tests notice a bug in each rule. See docs/testing-clatter.md.
 package explore

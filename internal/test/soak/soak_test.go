@@ -28,7 +28,7 @@ func TestSoak(t *testing.T) {
 	asked := false
 	flag.Visit(func(f *flag.Flag) { asked = asked || strings.HasPrefix(f.Name, "soak.") })
 	if !asked {
-		t.Skip("set -soak.duration to run it; see docs/soak.md")
+		t.Skip("set -soak.duration to run it; see docs/testing-clatter.md")
 	}
 	var h soak.History
 	if *recheck != "" {
