@@ -37,6 +37,7 @@ func Check(ctx context.Context, k *KV, fn func(*Tx) error) error {
 		if key == "" {
 			return c.explain(ctx, err)
 		}
+		c.caller.Release(txn.Checks, false)
 		if err := c.retry(ctx, tx, key); err != nil {
 			return err
 		}

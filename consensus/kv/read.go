@@ -113,9 +113,9 @@ func (k *KV) get(ctx context.Context, key string, r read) seen {
 		if err := command.Decode(res.Body, &e); err != nil {
 			return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), err)}
 		}
-		return seen{entry: k.entry(e), mark: uint8(res.N)}
+		return seen{entry: k.entry(e), mark: uint8(res.N), at: res.Rev}
 	case command.NotFound:
-		return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound), mark: uint8(res.N)}
+		return seen{err: fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound), mark: uint8(res.N), at: res.Rev}
 	}
 	return seen{err: session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)}
 }

@@ -17,6 +17,7 @@ type Tx struct {
 	ctx     context.Context
 	kv      *KV
 	reads   map[string]seen // by the whole key
+	least   command.Rev     // if not 0, a read may return any state with this revision
 	writes  []write
 	tasks   tasks
 	carried int   // bytes of the carries of tasks
@@ -26,8 +27,9 @@ type Tx struct {
 // seen is what a key was at its first read: it stays that for the whole run.
 type seen struct {
 	entry Entry
-	err   error // in Tx.reads, nil or ErrNotFound
-	mark  uint8 // whether others were queued for the key; 0 if the cluster has no turns
+	err   error       // in Tx.reads, nil or ErrNotFound
+	mark  uint8       // whether others were queued for the key; 0 if the cluster has no turns
+	at    command.Rev // of the state that was read
 }
 
 // TxnOption is an option of Txn.
@@ -93,12 +95,15 @@ func (tx *Tx) attempt(fn func(*Tx) error, r *request, c *contention) (rev Rev, c
 	if r.once == nil && len(tx.writes) == 0 && len(tx.reads) < 2 && len(tx.tasks) == 0 {
 		return 0, "", nil
 	}
-	if key := c.claimed(tx); key != "" {
-		return 0, key, nil
+	if c.yielded = c.claimed(tx); len(c.yielded) > 0 {
+		return 0, c.yielded[0], nil
 	}
 	rev, err = send(tx.ctx, tx.kv, *r, txn, last)
-	c.committed = err == nil
-	return rev, tx.changedRead(txn, err), err
+	contended = tx.changedRead(txn, err)
+	if c.committed = err == nil; c.committed || contended != "" {
+		c.caller.Release(txn.Checks, c.committed)
+	}
+	return rev, contended, err
 }
 
 // changedRead returns the key of the read that made txn fail, or "". The reads are the first
@@ -192,7 +197,7 @@ func (tx *Tx) Get(key string) (Entry, error) {
 		was.entry.Value = bytes.Clone(was.entry.Value)
 		return was.entry, was.err
 	}
-	now := tx.kv.get(tx.ctx, key, read{})
+	now := tx.kv.get(tx.ctx, key, read{least: tx.least})
 	e, err := now.entry, now.err
 	if err == nil || errors.Is(err, ErrNotFound) {
 		tx.reads[full] = now

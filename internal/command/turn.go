@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/clatter-go/clatter/internal/codec"
 )
@@ -18,6 +19,16 @@ type Turn struct {
 	Keys   []string // none withdraws the claim
 	Length uint64   // ns of cluster time
 	Again  bool     // after its Txn the claim moves to the back of the queue instead of ending
+}
+
+// CoveredBy reports whether a Txn with these checks uses the claim's turn.
+func (m *Turn) CoveredBy(checks []Check) bool {
+	for _, key := range m.Keys {
+		if !slices.ContainsFunc(checks, func(c Check) bool { return c.Key == key }) {
+			return false
+		}
+	}
+	return true
 }
 
 // Fields encodes or decodes the claim.

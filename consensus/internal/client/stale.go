@@ -26,7 +26,7 @@ func judge(s protocol.Staleness, seen protocol.StaleRead) (command.Result, error
 
 // QueryStale reads a state that may be old, within the bounds of s. This node's own replica
 // answers it, at once if it can. A node without one, or whose own has to catch up, asks the voters
-// in turn.
+// in turn. A node without one answers a QueryTurn with the code Unknown.
 //
 // A replica that is in touch with the leader always has an answer. Errors: a *[outcome.StaleError],
 // and that soon, if none of those asked is in touch or new enough; [outcome.ErrNoQuorum] when ctx
@@ -41,6 +41,9 @@ func (c *Client) QueryStale(ctx context.Context, q *command.Query, s protocol.St
 	}
 	var seen protocol.StaleRead
 	v := c.host.Reader()
+	if v == nil && q.Kind == command.QueryTurn { // it is read this way to save a round trip, and a voter may be far away
+		return command.Result{Code: command.Unknown}, nil
+	}
 	if v != nil {
 		seen, err = v.QueryStale(ctx, q, s)
 	}

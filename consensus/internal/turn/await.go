@@ -2,10 +2,13 @@ package turn
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -21,53 +24,121 @@ const (
 	giveUpAfter = MaxAttempt + 2*lengthStep
 )
 
+// Grant is the outcome of a wait for a turn.
+type Grant uint8
+
+const (
+	// None means that there is no turn.
+	None Grant = iota
+	// Remote means that a linearizable query has shown the turn.
+	Remote
+	// Local means that the node's own replica has shown the turn. That replica has therefore applied the
+	// earlier turns, and the caller can read from it without a round trip.
+	Local
+)
+
 // await queues a claim unless the cluster has it already, and polls until its turn has come. The
 // cluster cannot push that news, because events are replicated state and turns are not.
-// It returns false if ctx ends, a request fails or the queue stands still for giveUpAfter.
-func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, writes bool) bool {
-	send := qs.complete(q, &claim, writes)
-	var ahead uint64
-	rivals := false
-	moved, sent := time.Now(), time.Now()
+// It returns None if ctx ends, a request fails or the queue stands still for giveUpAfter.
+func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, a Attempt) Grant {
+	send, isNew := qs.complete(q, &claim, len(a.Written) > 0)
+	p := poll{queues: qs, queue: q, rivals: a.Lost, moved: time.Now(), query: command.Query{Kind: command.QueryTurn, Name: claim.Keys[0], Seq: claim.ID}}
+	sent := time.Now()
 	for {
 		if send {
+			began := time.Now()
 			if !qs.send(ctx, q, &claim) {
-				return false
+				return None
 			}
 			sent = time.Now()
+			if isNew && p.locally(ctx, min(2*sent.Sub(began), resendAfter)) {
+				return Local
+			}
 		}
-		res, err := qs.cluster.Query(ctx, &command.Query{Kind: command.QueryTurn, Name: claim.Keys[0], Seq: claim.ID})
+		res, err := qs.cluster.Query(ctx, &p.query)
 		if err == nil && res.Code == command.NotFound && !send { // it ran out, or the replica has restarted
 			send = true
 			continue
 		}
-		var place command.TurnPlace
-		if err != nil || res.Code != command.OK || command.Decode(res.Body, &place) != nil {
-			return false
+		if err != nil || !p.note(res) {
+			return None
 		}
-		rivals = rivals || place.Rivals
-		qs.mu.Lock()
-		q.rivals, q.heard = rivals, time.Now()
-		qs.mu.Unlock()
-		if place.Ahead == 0 {
-			return true
+		if p.ahead == 0 {
+			if isNew && p.locally(ctx, 0) {
+				return Local
+			}
+			return Remote
 		}
-		if place.Ahead != ahead {
-			ahead, moved = place.Ahead, time.Now()
+		if time.Since(p.moved) > giveUpAfter || !p.pause(ctx) {
+			return None
 		}
-		if time.Since(moved) > giveUpAfter || !wait.Sleep(ctx, min((minPause+time.Since(moved)/8)*time.Duration(ahead), maxPause)) {
-			return false
-		}
-		send = min(time.Since(moved), time.Since(sent)) > resendAfter
+		send = min(time.Since(p.moved), time.Since(sent)) > resendAfter
 	}
 }
 
-// complete decides whether the claim stays queued after its turn, and reports whether it must be sent.
-// A single caller without rivals lets it end, and so returns to transactions without turns. So does
-// one that only reads, because its next call will not wait for a turn.
-func (qs *Queues) complete(q *queue, claim *command.Turn, writes bool) (send bool) {
+// poll follows the place of one claim.
+type poll struct {
+	queues *Queues
+	queue  *queue
+	query  command.Query
+	ahead  uint64    // claims before this one
+	moved  time.Time // when ahead last changed
+	rivals bool
+}
+
+// locally polls the node's own replica, and reports whether the turn has come. It gives up if the
+// queue stands still for patience, because the replica may be cut off. The claim's ID must be new, or
+// a replica that lags could show an earlier turn.
+func (p *poll) locally(ctx context.Context, patience time.Duration) bool {
+	for began := time.Now(); ; {
+		res, err := p.queues.cluster.QueryStale(ctx, &p.query, protocol.Staleness{MaxAge: outcome.AnyAge})
+		switch {
+		case err == nil && res.Code == command.NotFound: // the replica has yet to apply the claim
+		case err != nil || !p.note(res):
+			return false
+		case p.ahead == 0:
+			return true
+		}
+		if min(time.Since(began), time.Since(p.moved)) >= patience || !p.pause(ctx) {
+			return false
+		}
+	}
+}
+
+// note records the place that res reports. It returns false if res has none.
+func (p *poll) note(res command.Result) bool {
+	var place command.TurnPlace
+	if res.Code != command.OK || command.Decode(res.Body, &place) != nil {
+		return false
+	}
+	if place.Ahead != p.ahead {
+		p.ahead, p.moved = place.Ahead, time.Now()
+	}
+	p.rivals = p.rivals || place.Rivals
+	p.queues.mu.Lock()
+	defer p.queues.mu.Unlock()
+	p.queue.rivals, p.queue.heard = p.rivals, time.Now()
+	return true
+}
+
+// pause waits until the next query is due. It returns false if ctx ends first.
+func (p *poll) pause(ctx context.Context) bool {
+	return wait.Sleep(ctx, min((minPause+time.Since(p.moved)/8)*time.Duration(max(p.ahead, 1)), maxPause))
+}
+
+// complete gives the claim its ID, and decides whether it stays queued after its turn. It reports
+// whether the claim must be sent, and whether its ID is new.
+//
+// A claim that stays blocks its keys until the node's next transaction, so it stays only if the queue's
+// last commit was in a turn for the same keys. A single caller without rivals lets it end, and so returns
+// to transactions without turns. So does one that only reads, because its next call will not wait for a turn.
+func (qs *Queues) complete(q *queue, claim *command.Turn, writes bool) (send, isNew bool) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	claim.Again = claim.Again || q.callers > 1 || writes && q.reused && q.rivals
-	return !claim.Again || !q.claim.Again || claim.Length != q.claim.Length || !slices.Equal(claim.Keys, q.claim.Keys)
+	if claim.ID, isNew = q.claim.ID, len(q.claim.Keys) == 0; isNew {
+		claim.ID = rand.Uint64()
+	}
+	repeats := q.claim.Again || slices.Equal(claim.Keys, q.served)
+	claim.Again = repeats && (claim.Again || q.callers > 1 || writes && q.reused && q.rivals)
+	return !claim.Again || !q.claim.Again || claim.Length != q.claim.Length || !slices.Equal(claim.Keys, q.claim.Keys), isNew
 }

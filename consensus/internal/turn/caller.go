@@ -26,6 +26,7 @@ type Attempt struct {
 	Written []string // the keys that it read and writes, sorted
 	Changed []string // other keys that it read and that have caused conflicts
 	Took    time.Duration
+	Lost    bool // to another writer; otherwise it gave way to a claim, which may be the node's own
 }
 
 // Caller is one call's place in the queues. The zero value has none.
@@ -55,13 +56,13 @@ func (qs *Queues) keys(a Attempt) []string {
 	return slices.Compact(keys)
 }
 
-// Wait waits until it is the caller's turn to repeat an attempt. It returns false if ctx ends first
+// Wait waits until it is the caller's turn to repeat an attempt. It returns None if ctx ends first
 // or no turn can be had. [Caller.Done] must be called in either case.
-func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) bool {
-	c.release(false)
+func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
+	c.Release(nil, false)
 	keys := qs.keys(a)
 	if len(keys) == 0 || a.Took > MaxAttempt {
-		return false
+		return None
 	}
 	if c.queue == nil {
 		c.queues, c.queue = qs, qs.join(keys, a.Key)
@@ -74,17 +75,18 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) bool {
 		select {
 		case q.slot <- struct{}{}:
 		case <-ctx.Done():
-			return false
+			return None
 		}
 	}
 	// A turn may have to cover a first run, the wait for the turn and a second run.
 	length := min((4*a.Took+lengthStep/2).Truncate(lengthStep)+lengthStep, MaxAttempt)
-	if !qs.await(ctx, q, command.Turn{ID: q.id, Keys: keys, Length: uint64(length), Again: crowded}, len(a.Written) > 0) {
+	grant := qs.await(ctx, q, command.Turn{Keys: keys, Length: uint64(length), Again: crowded}, a)
+	if grant == None {
 		<-q.slot
-		return false
+	} else {
+		c.turn = time.AfterFunc(length, func() { <-q.slot })
 	}
-	c.turn = time.AfterFunc(length, func() { <-q.slot })
-	return true
+	return grant
 }
 
 // Heard returns when the cluster last reported the place of the caller's claim, or the zero time. A wait
@@ -103,7 +105,7 @@ func (c *Caller) Done(committed bool, took time.Duration) {
 	if c.queue == nil {
 		return
 	}
-	c.release(committed)
+	c.Release(nil, false)
 	linger := time.Duration(0)
 	if committed { // long enough for the first attempt of the caller's next call
 		linger = min(2*took+time.Millisecond, MaxAttempt)
@@ -112,17 +114,37 @@ func (c *Caller) Done(committed bool, took time.Duration) {
 	c.queue = nil
 }
 
-// release passes the slot on, unless the end of the turn has done so.
-func (c *Caller) release(committed bool) {
-	if c.turn != nil && c.turn.Stop() {
-		c.queues.mu.Lock()
-		if committed && !c.queue.claim.Again {
-			c.queue.claim = command.Turn{}
-		}
-		c.queues.mu.Unlock()
+// Release ends the caller's turn, if it has one. checks are those of the transaction that the cluster
+// has answered in the turn, if any. The cluster has then dropped a claim that they cover, unless it stays queued.
+func (c *Caller) Release(checks []command.Check, committed bool) {
+	if !c.stop() {
+		return
+	}
+	c.queues.mu.Lock()
+	if committed {
+		c.queue.served = c.queue.claim.Keys
+	}
+	if claim := &c.queue.claim; !claim.Again && claim.CoveredBy(checks) {
+		*claim = command.Turn{}
+	}
+	c.queues.mu.Unlock()
+	<-c.queue.slot
+}
+
+// Decline gives the caller's turn back unused. A claim that was only changed would keep its place, and
+// so overtake the claims for its new keys.
+func (c *Caller) Decline() {
+	if c.stop() {
+		c.queues.withdraw(c.queue)
 		<-c.queue.slot
 	}
+}
+
+// stop reports whether the caller still has the queue's slot, which it must then pass on.
+func (c *Caller) stop() bool {
+	held := c.turn != nil && c.turn.Stop()
 	c.turn = nil
+	return held
 }
 
 // send queues or changes a claim, and reports whether the cluster has accepted the command.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -21,12 +22,16 @@ func (stuckCluster) Query(context.Context, *command.Query) (command.Result, erro
 	return command.Result{Body: command.Encode(&command.TurnPlace{Ahead: 1})}, nil
 }
 
+func (c stuckCluster) QueryStale(ctx context.Context, q *command.Query, _ protocol.Staleness) (command.Result, error) {
+	return c.Query(ctx, q)
+}
+
 func TestACallerStopsWaitingInAQueueThatStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		var c Caller
-		require.False(t, c.Wait(ctx, Of(NewOwner(stuckCluster{})), Attempt{Written: []string{"k"}}))
+		require.Equal(t, None, c.Wait(ctx, Of(NewOwner(stuckCluster{})), Attempt{Written: []string{"k"}}))
 		require.NoError(t, ctx.Err())
 	})
 }

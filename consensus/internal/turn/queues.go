@@ -8,11 +8,11 @@ package turn
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -21,6 +21,7 @@ type Cluster interface {
 	// Claim sends a claim in the session that transactions use.
 	Claim(ctx context.Context, claim *command.Turn) error
 	Query(ctx context.Context, q *command.Query) (command.Result, error)
+	QueryStale(ctx context.Context, q *command.Query, s protocol.Staleness) (command.Result, error)
 	// Go runs fn in the background, unless the node is closed.
 	Go(fn func(context.Context))
 }
@@ -39,14 +40,14 @@ type Queues struct {
 // queue only after the nearer ones had had many turns.
 type queue struct {
 	key  string
-	id   uint64
 	slot chan struct{} // full while a caller waits for the node's turn or uses it
 
 	callers int
 	heard   time.Time    // when the cluster last reported the claim's place
 	idle    *time.Timer  // removes the queue; set while it has no callers
 	reused  bool         // it has had more than one caller
-	rivals  bool         // the last wait met other claims
+	rivals  bool         // the last wait followed a lost race, or met other claims
+	served  []string     // the keys of the last turn with a commit
 	claim   command.Turn // what the cluster may have queued; without keys if nothing
 }
 
@@ -81,7 +82,7 @@ func (qs *Queues) join(keys []string, contended string) *queue {
 		if !slices.Contains(keys, contended) { // the node may not claim it
 			contended = keys[0]
 		}
-		q = &queue{key: contended, id: rand.Uint64(), slot: make(chan struct{}, 1)}
+		q = &queue{key: contended, slot: make(chan struct{}, 1)}
 		qs.byKey[contended] = q
 	}
 	if q.idle != nil {
@@ -103,18 +104,29 @@ func (qs *Queues) leave(q *queue, linger time.Duration) {
 	var timer *time.Timer
 	timer = time.AfterFunc(linger, func() {
 		qs.mu.Lock()
-		unused, claimed := q.idle == timer, len(q.claim.Keys) > 0
+		unused := q.idle == timer
 		if unused {
 			delete(qs.byKey, q.key)
 		}
 		qs.mu.Unlock()
-		if unused && claimed {
-			qs.cluster.Go(func(ctx context.Context) {
-				ctx, cancel := context.WithTimeout(ctx, command.MaxTurn)
-				defer cancel()
-				_ = qs.cluster.Claim(ctx, &command.Turn{ID: q.id}) // if this fails, the turn runs out
-			})
+		if unused {
+			qs.withdraw(q)
 		}
 	})
 	q.idle = timer
+}
+
+// withdraw ends the queue's claim, if it has one, without waiting for the cluster.
+func (qs *Queues) withdraw(q *queue) {
+	qs.mu.Lock()
+	claim := q.claim
+	q.claim = command.Turn{}
+	qs.mu.Unlock()
+	if len(claim.Keys) > 0 {
+		qs.cluster.Go(func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, command.MaxTurn)
+			defer cancel()
+			_ = qs.cluster.Claim(ctx, &command.Turn{ID: claim.ID}) // if this fails, the turn runs out
+		})
+	}
 }

@@ -64,7 +64,7 @@ func (t *Table) Use(session command.SessionID, checks []command.Check, now uint6
 	defer t.advance(now)
 	for _, check := range checks {
 		queue := t.queues[check.Key]
-		if len(queue) == 0 || queue[0].session != session || !queue[0].running || !checksAll(checks, queue[0].Keys) {
+		if len(queue) == 0 || queue[0].session != session || !queue[0].running || !queue[0].CoveredBy(checks) {
 			continue
 		}
 		c := queue[0]
@@ -107,15 +107,6 @@ func byOrder(a, b *claim) int { return cmp.Compare(a.order, b.order) }
 func (t *Table) End(session command.SessionID, now uint64) {
 	t.drop(func(c *claim) bool { return c.session == session })
 	t.advance(now)
-}
-
-func checksAll(checks []command.Check, keys []string) bool {
-	for _, key := range keys {
-		if !slices.ContainsFunc(checks, func(c command.Check) bool { return c.Key == key }) {
-			return false
-		}
-	}
-	return true
 }
 
 // Mark returns N of the answer to a QueryKey.
