@@ -44,6 +44,23 @@ func writeFor(t *testing.T, n *enginetest.Node, d time.Duration) {
 	}
 }
 
+// longestWrite returns the fake time of the slowest among a few writes through each node.
+func longestWrite(t *testing.T, c *enginetest.Cluster) (longest time.Duration) {
+	t.Helper()
+	ctx, cancel := enginetest.Within(time.Minute)
+	defer cancel()
+	for _, n := range c.Nodes {
+		require.NoError(t, n.Put(ctx, "k", "v")) // the first may open a session
+		for range 5 {
+			time.Sleep(50 * time.Millisecond)
+			began := time.Now()
+			require.NoError(t, n.Put(ctx, "k", "v"))
+			longest = max(longest, time.Since(began))
+		}
+	}
+	return longest
+}
+
 func TestEquallySlowDisksKeepTheirLeader(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
@@ -72,13 +89,19 @@ func TestALeaderWithASlowerDiskHandsOverOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, lanPace)
 		defer stopWithFastDisks(c)
+		for _, n := range c.Nodes {
+			setSyncTime(n.FS, 2*time.Millisecond)
+		}
 		lead := c.Leader()
 		writeFor(t, lead, time.Second)
-		term := lead.Engine.Status().Term
+		healthy, term := longestWrite(t, c), lead.Engine.Status().Term
 		setSyncTime(lead.FS, 400*time.Millisecond)
 		writeFor(t, lead, 10*time.Second)
 		require.NotSame(t, lead, c.Leader())
 		require.Equal(t, term+1, lead.Engine.Status().Term)
+		afterwards := longestWrite(t, c)
+		t.Logf("the longest write took %v with healthy disks, and %v after 10 s", healthy, afterwards)
+		require.LessOrEqual(t, afterwards, 2*healthy)
 	})
 }
 
