@@ -18,11 +18,15 @@ const connectionFile = 3
 // Times cross between processes as readings of the machine's wall clock.
 type app struct {
 	ctx     context.Context // ends with the process
+	number  int
 	member  member
 	clients []client
 	load    preparedLoad
 	tasks   taskCounter
 	seen    chan sighting
+	queues  emptyTasks
+
+	endWitness func() (Tally, error)
 }
 
 // None is the argument or reply of a call that has none.
@@ -38,7 +42,7 @@ func serveApp(ctx context.Context, l layout) error {
 	if l.Remote {
 		join = p.dial
 	}
-	a := &app{ctx: ctx}
+	a := &app{ctx: ctx, number: l.Number}
 	if a.member, err = join(ctx, l); err != nil {
 		return err
 	}

@@ -16,6 +16,8 @@ const (
 	loadWrites     = "writes"
 	loadReads      = "reads"
 	loadMixed      = "mixed"
+	loadOneQueue   = "one queue"
+	loadAllQueues  = "all queues"
 )
 
 const sharedClients = 6 // in each process, for its writers and readers
@@ -66,6 +68,10 @@ func (a *app) Prepare(s Share, _ *None) error {
 func (a *app) prepare(s Share) (err error) {
 	l := &a.load
 	l.Share, l.holds = s, nil
+	if s.Kind == loadOneQueue || s.Kind == loadAllQueues {
+		l.op = a.submitOperation(s)
+		return nil
+	}
 	if s.Kind != loadWrites && s.Kind != loadReads {
 		l.op, err = a.lockOperation(s)
 		return err

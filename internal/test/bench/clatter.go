@@ -57,24 +57,40 @@ func (m clatterMember) work(ctx context.Context, handled func()) (taskQueue, err
 	if err := m.node.Ready(ctx); err != nil {
 		return nil, err
 	}
-	q, err := workqueue.Open[[]byte](m.node, "tasks", workqueue.Config{})
+	q, err := m.queue()
 	if err != nil {
 		return nil, err
 	}
 	go func() {
 		// It ends with the process, and a failure shows as tasks that are not handled.
-		_ = q.Handle(ctx, func(context.Context, *workqueue.Task[[]byte]) error {
+		_ = q.queue.Handle(ctx, func(context.Context, *workqueue.Task[[]byte]) error {
 			handled()
 			return nil
 		}, workqueue.Workers{N: handlers})
 	}()
-	return clatterQueue{q}, nil
+	return q, nil
+}
+
+func (m clatterMember) queue() (clatterQueue, error) {
+	q, err := workqueue.Open[[]byte](m.node, "tasks", workqueue.Config{})
+	return clatterQueue{q}, err
 }
 
 type clatterQueue struct{ queue *workqueue.Queue[[]byte] }
 
 func (q clatterQueue) submit(ctx context.Context) error {
 	_, err := q.queue.Submit(ctx, payload)
+	return err
+}
+
+func (q clatterQueue) submitAll(ctx context.Context, n int) error {
+	_, err := q.queue.SubmitAll(ctx, func(yield func([]byte, []workqueue.TaskOption) bool) {
+		for range n {
+			if !yield(payload, nil) {
+				return
+			}
+		}
+	})
 	return err
 }
 
@@ -156,6 +172,25 @@ func (c *clatterClient) lock(ctx context.Context, name string) (func(context.Con
 		return nil, err
 	}
 	return h.Unlock, nil
+}
+
+func (c *clatterClient) hold(ctx context.Context, name string, ttl time.Duration) error {
+	s, err := c.node.Session(ctx, ttl)
+	if err != nil {
+		return err
+	}
+	_, err = c.node.Mutex(name).Lock(ctx, lock.WithSession(s))
+	return err
+}
+
+func (c *clatterClient) putAll(ctx context.Context, keys []string, value []byte) error {
+	_, err := c.keys.Txn(ctx, func(tx *kv.Tx) error {
+		for _, key := range keys {
+			tx.Put(key, value)
+		}
+		return nil
+	})
+	return err
 }
 
 func (c *clatterClient) watch(ctx context.Context, key string, seen func([]byte)) error {

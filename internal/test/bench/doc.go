@@ -34,6 +34,9 @@
 // For failover, all systems keep their default timers, and the leader's process gets SIGKILL. The time
 // runs until a caller at one of the other two members has written.
 //
+// For the longest lock call, each process has one more caller, which takes and releases a lock of its own
+// every 5 ms. Nine callers fill the state, with 100 keys or tasks in each call.
+//
 // # How the systems differ
 //
 // All sync a write before they acknowledge it. clatter uses QUIC with TLS, and the others plain TCP.
@@ -57,6 +60,7 @@
 //
 // Only clatter has AsyncUnlock, so those rows show the peers' results from the plain lock rows.
 //
-// The rows without peers keep clatter's nodes in the job's process, except for the voters of a large cluster.
+// The rows without peers keep clatter's nodes in the job's process, except for the voters of a large cluster, of
+// many queues and of a million tasks.
 // The rows in suites.go run Go benchmarks elsewhere in the repository, whose comments describe their peers.
 package main

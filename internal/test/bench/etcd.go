@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -78,6 +79,23 @@ func (c *etcdClient) lock(ctx context.Context, name string) (unlock func(context
 	}
 	m := concurrency.NewMutex(c.session, "lock/"+name)
 	return m.Unlock, m.Lock(ctx)
+}
+
+func (c *etcdClient) hold(ctx context.Context, name string, ttl time.Duration) error {
+	s, err := concurrency.NewSession(c.client, concurrency.WithTTL(int(ttl.Seconds())))
+	if err != nil {
+		return err
+	}
+	return concurrency.NewMutex(s, "lock/"+name).Lock(ctx)
+}
+
+func (c *etcdClient) putAll(ctx context.Context, keys []string, value []byte) error {
+	puts := make([]clientv3.Op, len(keys))
+	for i, key := range keys {
+		puts[i] = clientv3.OpPut(key, string(value))
+	}
+	_, err := c.client.Txn(ctx).Then(puts...).Commit()
+	return err
 }
 
 func (c *etcdClient) watch(ctx context.Context, key string, seen func([]byte)) error {

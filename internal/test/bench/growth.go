@@ -41,9 +41,9 @@ func (b *bench) reportPair(firstName string, first load, secondName string, seco
 
 // emptyTasks runs handlers that only count their tasks.
 type emptyTasks struct {
-	queues  []*workqueue.Queue[[]byte]
-	handled atomic.Int64
-	wg      sync.WaitGroup // ends with the nodes
+	queues             []*workqueue.Queue[[]byte]
+	submitted, handled atomic.Int64
+	wg                 sync.WaitGroup // ends with the nodes
 }
 
 func (e *emptyTasks) open(ctx context.Context, n *node.Node, name string, cfg workqueue.Config, workers int) error {
@@ -71,52 +71,6 @@ func (e *emptyTasks) await(ctx context.Context, tasks int64) error {
 		time.Sleep(100 * time.Microsecond)
 	}
 	return nil
-}
-
-// manyQueues has 64 callers submit single tasks of 100 B. Each node has two workers for each queue.
-func manyQueues(ctx context.Context, b *bench) error {
-	c, err := b.openClatter(ctx)
-	if err != nil {
-		return err
-	}
-	var tasks emptyTasks
-	defer tasks.wg.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for _, name := range numbered("q", 1000) {
-		for _, n := range c.nodes {
-			if err := tasks.open(ctx, n, name, workqueue.Config{}, 2); err != nil {
-				return err
-			}
-		}
-	}
-	var submitted atomic.Int64
-	submit := func(ctx context.Context, i int) error {
-		submitted.Add(1)
-		_, err := tasks.queues[i].Submit(ctx, value[:100])
-		return err
-	}
-	if err := parallel(len(tasks.queues), 64, func(i int) error { return submit(ctx, i) }); err != nil {
-		return err
-	}
-	var loads [2]load
-	for _, i := range []int{0, 1, 1, 0} { // so that both pay alike for the growing state
-		handles := [...]int{members, len(tasks.queues)}[i]
-		if err := tasks.await(ctx, submitted.Load()); err != nil {
-			return err
-		}
-		l, err := b.closedLoop(ctx, 64, func(ctx context.Context, caller, i int) error {
-			return submit(ctx, (caller+i*64)*7919%handles)
-		})
-		if err != nil {
-			return err
-		}
-		// Submits alone must not count as tasks.
-		behind := submitted.Load() - tasks.handled.Load()
-		loads[i].rate += (l.rate - float64(behind)/b.Settings.Time.Seconds()) / 2
-		loads[i].cpu += l.cpu / 2
-	}
-	return b.reportPair("in one queue", loads[0], "in 1,000", loads[1])
 }
 
 // manyWatchers watches keys that nobody writes, first on the voters and then on a node without a replica.

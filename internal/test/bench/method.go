@@ -54,7 +54,7 @@ are the members' processes, and a call is a function call. With the other system
 For failover, the leader's process gets SIGKILL. p99 is the median of the rounds' 99th percentiles, and for a task that of its submit.` + rec.shortenedPeers() + `
 
 In the table with the column "Against" and under [Scale](#scale), clatter's nodes and their callers stay **in one process**, as do the embedded peers there, such as JetStream and etcd. Only the voters
-of the 300 nodes are processes of their own.
+of the 300 nodes, of the 1,000 queues and of the million tasks are processes of their own.
 `
 }
 

@@ -37,7 +37,7 @@ var peers = []peer{
 	{name: ours, about: "3 embedded nodes, QUIC with TLS", join: joinClatter, dial: dialClatter},
 	{
 		name: "etcd", module: "go.etcd.io/etcd/server/v3", about: "3 embedded members, plain TCP", join: joinEtcd, dial: dialEtcd,
-		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
+		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover", "takeover", "pause"},
 	},
 	{
 		name: "dragonboat", module: "github.com/lni/dragonboat/v4",
@@ -130,6 +130,16 @@ type client interface {
 // locker is a client with blocking mutual exclusion.
 type locker interface {
 	lock(ctx context.Context, name string) (unlock func(context.Context) error, err error)
+}
+
+// holder is a client that can take a lock in a new session, and keep it until its process ends.
+type holder interface {
+	hold(ctx context.Context, name string, ttl time.Duration) error
+}
+
+// batchWriter is a client that can set several keys in one transaction.
+type batchWriter interface {
+	putAll(ctx context.Context, keys []string, value []byte) error
 }
 
 // watcher is a client that can call seen with each new value of a key, until ctx ends.

@@ -1,6 +1,9 @@
 package main
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // measurement runs a row and reports its results.
 type measurement func(context.Context, *bench) error
@@ -41,6 +44,9 @@ var rows = []row{
 	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", alone: overGRPC(loadLocks, 64)},
 	{name: "api/write", title: "Write over gRPC, 64 callers", alone: overGRPC(loadWrites, 64)},
 	{name: "failover", title: "Leader killed until the next write", alone: failover, headline: true},
+	{name: "takeover/10s", title: "Holder killed until the next has its lock, TTL of 10 s", alone: takeover(10 * time.Second), once: true},
+	{name: "takeover/3s", title: "The same with a TTL of 3 s", alone: takeover(3 * time.Second), once: true},
+	{name: "pause", title: "Longest lock call while a million keys are written", alone: besideKeys, once: true},
 	{name: "durable", title: "Durable tasks, 64 callers", alone: durableTasks, headline: true},
 	{name: "tasks", title: "Durable tasks", suite: taskSuite, once: true},
 	{name: "outbox", title: "Tasks in SQL transactions", suite: outboxSuite, once: true},
@@ -51,6 +57,7 @@ var rows = []row{
 	{name: "floor", title: "Writes beside their least possible cost", suite: floorSuite, extra: true},
 	{name: "retained", title: "A retained lock", alone: retainedLock, own: true},
 	{name: "queues", title: "Durable tasks over 1,000 queues", alone: manyQueues, own: true},
+	{name: "backlog", title: "Longest lock call beside a million tasks", alone: besideTasks, own: true, once: true},
 	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, extra: true},
 	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true, once: true},
 	{name: "volatile", title: "An empty volatile task", alone: volatileTasks, own: true},
