@@ -150,6 +150,9 @@ func appendEdges(edges []lock.Edge, l *lock.Info) ([]lock.Edge, bool) {
 // old or new quorum the living voters could not meet. Errors: a [*consensus.SeatError] says
 // why it cannot be done; when ctx ends first [consensus.ErrNoQuorum] if no leader was
 // found, else [consensus.ErrUnknown]; [consensus.ErrInvalid] for what is no node's name.
+//
+// Before it refuses, the leader waits up to 5 s for a voter or standby that has just become silent
+// or fallen behind.
 func (a *Admin) Transfer(ctx context.Context, node string) error {
 	return a.changeRole(ctx, audit.TransferRaft, node, a.node.engine.Transfer)
 }

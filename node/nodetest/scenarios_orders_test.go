@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -93,6 +94,73 @@ func TestAnOrderToANewLeaderIsNotRefusedForThat(t *testing.T) {
 		require.NoError(t, c.Node(next).Admin().Transfer(limited(t), fmt.Sprint("n", next)))
 		require.NoError(t, c.Node(next).Admin().Demote(limited(t), fmt.Sprint("n", other)))
 	})
+}
+
+// On a busy host a healthy node misses some heartbeats, or is slow to answer a new leader.
+func TestAnOrderWaitsForANodeThatIsBrieflySilent(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	const standby = 3
+	for name, order := range map[string]func(t *testing.T, c *nodetest.Cluster, leader, follower int) error{
+		"demote a new leader": func(t *testing.T, c *nodetest.Cluster, leader, follower int) error {
+			admin := c.Node(leader).Admin()
+			c.Pause(standby, 2500*time.Millisecond)
+			require.NoError(t, admin.Transfer(limited(t), c.Node(follower).Name()))
+			return admin.Demote(limited(t), c.Node(follower).Name())
+		},
+		"promote": func(t *testing.T, c *nodetest.Cluster, leader, _ int) error {
+			c.Pause(standby, time.Second)
+			time.Sleep(800 * time.Millisecond)
+			return c.Node(leader).Admin().Promote(limited(t), c.Node(standby).Name())
+		},
+		"transfer": func(t *testing.T, c *nodetest.Cluster, leader, follower int) error {
+			c.Pause(follower, time.Second)
+			time.Sleep(800 * time.Millisecond)
+			return c.Node(leader).Admin().Transfer(limited(t), c.Node(follower).Name())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := nodetest.New(t, 4, nodetest.Configure(expect3))
+				warm(t, c, 1, 0, 1, 2, 3)
+				leader := c.Index(c.WaitLeader(t.Context()))
+				require.NoError(t, order(t, c, leader, (leader+1)%3))
+			})
+		})
+	}
+}
+
+func TestAnOrderThatNeedsADeadNodeIsRefusedWithinSeconds(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		order  func(*node.Admin, context.Context, string) error
+		target int // 0 is the follower that crashes, 1 the standby that crashes
+		reason string
+	}{
+		"transfer": {(*node.Admin).Transfer, 0, "it does not answer"},
+		"demote":   {(*node.Admin).Demote, 0, "there is no standby"},
+		"promote":  {(*node.Admin).Promote, 1, "it is not a standby that has caught up"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := nodetest.New(t, 4, nodetest.Configure(expect3))
+				warm(t, c, 1, 0, 1, 2, 3)
+				leader := c.Index(c.WaitLeader(t.Context()))
+				dead := []int{(leader + 1) % 3, 3}
+				target := c.Node(dead[tc.target]).Name()
+				c.Crash(dead...)
+				time.Sleep(time.Second)
+				// The second refusal does not wait again.
+				for _, limit := range []time.Duration{6 * time.Second, 100 * time.Millisecond} {
+					ctx, cancel := context.WithTimeout(t.Context(), limit)
+					err := tc.order(c.Node(leader).Admin(), ctx, target)
+					cancel()
+					refused(t, err, tc.reason)
+				}
+			})
+		})
+	}
 }
 
 func TestADeadNodeLosesItsPlaceAtOnceAndALivingOneNever(t *testing.T) {

@@ -22,6 +22,10 @@ const (
 // it refuses nothing for want of them.
 const acquaint = 2 * time.Second
 
+// lapse is how long a voter or standby may be silent or behind before an order is refused because
+// of it. On a busy host, a healthy node misses heartbeats and is slow to answer a new leader.
+const lapse = 5 * time.Second
+
 // detection is how long gossip may take to report a node that does not answer as failed.
 const detection = 20 * time.Second
 
@@ -30,7 +34,8 @@ const ordered = "requested by an operator"
 
 // Obey returns the next step of an order about the node of that name. To wait for nothing
 // is its end: the node is as wished, or the order cannot be obeyed and Why says so. Else it
-// is to be given again a little later.
+// is to be given again a little later. No refusal is final while a voter or standby may be
+// about to catch up.
 //
 // The steps are those of [Pilot.Next] under the same rules, and they leave nothing that
 // Next would change back: a vote goes to a standby if there is one, and if
@@ -72,10 +77,19 @@ func (p *Pilot) Obey(v *View, o Order, name string) Step {
 		p.spread = v.Now
 	}
 	if s.Kind == Wait && s.Why != "" {
-		s.Soon = s.Soon || v.Now-p.began < acquaint
+		s.Soon = s.Soon || v.Now-p.began < acquaint || p.catchingUp(v)
 		s.Why = strings.TrimPrefix(s.Why, ordered+": ")
 	}
 	return s
+}
+
+// catchingUp reports whether a voter or standby has been silent or behind for less than lapse, and
+// is not known to have failed.
+func (p *Pilot) catchingUp(v *View) bool {
+	return slices.ContainsFunc(v.Seats, func(s Seat) bool {
+		r := p.seats[s.ID]
+		return r.behind >= 0 && v.Now-r.behind < lapse && r.dead < 0
+	})
 }
 
 // appoint hands the leadership to a voter.
