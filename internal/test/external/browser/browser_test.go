@@ -24,6 +24,15 @@ import (
 
 const patience = time.Minute
 
+// keepMessages is JavaScript that records the messages of actions. The page shows each for some
+// seconds only, so the one that explains a failure is gone when a wait gives up.
+const keepMessages = `window.messages ??= (toast => {
+	const messages = [];
+	new MutationObserver(() => toast.textContent && messages.push(new Date().toISOString() + " " + toast.textContent))
+		.observe(toast, {childList: true, characterData: true, subtree: true});
+	return messages;
+})(document.getElementById("toast"))`
+
 // tab is a page in a browser of its own. The test fails if the page throws, violates its content
 // security policy, or requests anything outside the dashboard's prefix.
 type tab struct {
@@ -114,7 +123,8 @@ func (b *tab) wait(expression string) {
 	b.t.Helper()
 	for deadline := time.Now().Add(patience); b.text("Boolean("+expression+")") != "true"; time.Sleep(25 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			b.t.Fatalf("waited in vain for %s\n%s says: %q", expression, b.text("location.hash"), b.text("document.body.innerText"))
+			b.t.Fatalf("waited in vain for %s\nmessages so far:\n%s\n%s says: %q",
+				expression, b.text(`window.messages?.join("\n")`), b.text("location.hash"), b.text("document.body.innerText"))
 		}
 	}
 }
@@ -144,6 +154,7 @@ func (b *tab) open(route string) {
 	}
 	page, _, _ := strings.Cut(route, "?")
 	b.see("main[data-page="+page+"]", "")
+	b.text(keepMessages)
 }
 
 // press finds an element and clicks it in one step, so that a live update cannot come in between.
