@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 )
 
 func threadTime(tb testing.TB) time.Duration {
@@ -66,7 +67,7 @@ func BenchmarkStepsOfOneEntry(b *testing.B) {
 	b.Run("revoke_readers", func(b *testing.B) {
 		c := newBulk(b, command.Bounds{})
 		for i := range b.N {
-			if i%maxNotes == 0 {
+			if i%locktable.MaxNotes == 0 {
 				c.owner = command.SessionID(c.do(0, command.OpOpenSession, &command.OpenSession{Node: "reader", TTL: second, Nonce: c.seq}).N)
 			}
 			c.do(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "l", Shared: true})

@@ -80,7 +80,7 @@ func (c *bulk) expireOwner() {
 }
 func (c *bulk) anHourLater()  { c.clock += 3601 * second; c.add(0, command.OpTick, &command.Suspend{}) }
 func (c *bulk) keys() int     { return c.m.keys.byName.Len() }
-func (c *bulk) requests() int { return int(c.m.locks.requests) }
+func (c *bulk) requests() int { return int(c.m.locks.Usage().Requests) }
 func (c *bulk) sessions() int { return len(c.m.sessions.byID) - 1 }
 
 // firstTask is the id of the first task of a bulk.
@@ -101,7 +101,7 @@ var massEvents = []struct {
 	{"session_waits", func(c *bulk, name string) {
 		c.do(c.other, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name})
 		c.do(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name})
-	}, (*bulk).closeOwner, func(c *bulk) int { return c.requests() - len(c.m.sessions.open(c.other).requests) }},
+	}, (*bulk).closeOwner, func(c *bulk) int { return c.requests() - c.m.sessions.open(c.other).CountRequests() }},
 	{"session_claims", func(c *bulk, _ string) {
 		c.do(c.owner, command.OpWant, &command.Want{Queue: "q", N: 1})
 		c.submit(command.TaskSpec{})
@@ -111,12 +111,12 @@ var massEvents = []struct {
 	}, func(c *bulk) {
 		c.add(0, command.OpOpenSession, &command.OpenSession{Node: "owner", TTL: 3600 * second, Origin: 1, Boot: 1})
 	}, func(c *bulk) int { return c.sessions() - 1 }},
-	{"resume", (*bulk).holdResumable, (*bulk).resume, func(c *bulk) int { return c.requests() - len(c.m.locks.timers) }},
+	{"resume", (*bulk).holdResumable, (*bulk).resume, func(c *bulk) int { return c.requests() - len(c.m.locks.Timers()) }},
 	{"waits_at_suspend", (*bulk).waitResumable, func(c *bulk) { c.add(resumable, command.OpSuspend, &command.Suspend{}) }, (*bulk).resumableWaits},
 	{"waits_at_resume", (*bulk).waitResumable, (*bulk).resume, (*bulk).resumableWaits},
 	{"session_runs", func(c *bulk, name string) {
 		c.do(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: name, Score: 1})
-	}, (*bulk).closeOwner, func(c *bulk) int { return int(c.m.fences.inLine) }},
+	}, (*bulk).closeOwner, func(c *bulk) int { return int(c.m.fences.Usage().Runs) }},
 	{"corrected_tasks", func(c *bulk, _ string) { c.submit(command.TaskSpec{Delay: 3600 * second}) }, (*bulk).jumpAndCorrect, nil},
 	{"corrected_windows", func(c *bulk, name string) { c.submit(command.TaskSpec{Unique: name, Window: 3600 * second}) }, (*bulk).jumpAndCorrect, nil},
 	{"key_lifetimes", func(c *bulk, name string) { c.put(command.KeyOp{Key: name, TTL: second, RealTime: c.seq%2 == 0}) }, (*bulk).anHourLater, (*bulk).keys},
@@ -125,7 +125,7 @@ var massEvents = []struct {
 	}, func(c *bulk) {
 		c.closeLost()
 		c.anHourLater()
-	}, func(c *bulk) int { return c.requests() + int(c.m.locks.delays) }},
+	}, func(c *bulk) int { return c.requests() + int(c.m.locks.Usage().Delays) }},
 	{"buckets", (*bulk).take, (*bulk).anHourLater, func(c *bulk) int { return int(c.m.limits.Usage().Buckets) }},
 	{"delayed_tasks", func(c *bulk, _ string) { c.submit(command.TaskSpec{Delay: second}) }, (*bulk).anHourLater, func(c *bulk) int { return int(c.stats().Scheduled) }},
 	{"deadlines", func(c *bulk, _ string) { c.submit(command.TaskSpec{Deadline: second}) }, (*bulk).anHourLater, func(c *bulk) int { return int(c.stats().Ready) }},
@@ -136,7 +136,7 @@ var massEvents = []struct {
 	{"lower_idle_limit", func(c *bulk, name string) {
 		c.do(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name})
 		c.do(c.owner, command.OpRelease, &command.Release{Space: command.SpaceLock, Name: name, Target: c.seq, Token: 1})
-	}, func(c *bulk) { c.add(c.other, command.OpBounds, &command.Bounds{Idle: 1}) }, func(c *bulk) int { return c.m.locks.names[0].len() - 1 }},
+	}, func(c *bulk) { c.add(c.other, command.OpBounds, &command.Bounds{Idle: 1}) }, func(c *bulk) int { return countNames(c.m, command.SpaceLock) - 1 }},
 	{"assignments", func(c *bulk, _ string) { c.submit(command.TaskSpec{}) }, func(c *bulk) {
 		c.add(c.owner, command.OpWant, &command.Want{Queue: "q", N: 1 << 30})
 	}, func(c *bulk) int { return int(c.stats().Ready) }},
@@ -163,7 +163,7 @@ func (c *bulk) waitResumable(name string) {
 	c.holdResumable(name)
 }
 
-func (c *bulk) resumableWaits() int { return c.m.sessions.open(resumable).waits }
+func (c *bulk) resumableWaits() int { return c.m.sessions.open(resumable).CountWaits() }
 
 // jumpAndCorrect sets the wall clock half an hour ahead, and right again a little over half an hour later.
 func (c *bulk) jumpAndCorrect() {
@@ -187,7 +187,7 @@ func TestAHoldThatAwaitsItsHandoverGetsANewTokenAndKeepsNoOldTimer(t *testing.T)
 	c.apply()
 	c.seq, c.clock = command.Sequences(1), 2*second
 	require.EqualValues(t, 2, c.do(resumable, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "19"}).Token)
-	require.NotEmpty(t, c.m.sessions.resumed)
+	require.True(t, c.m.locks.HandingOver())
 	require.Equal(t, 21, c.requests(), "a hold was freed while the process before may believe in it")
 	c.clock = 22 * second
 	c.do(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{resumable}, Boots: []uint64{1}})
@@ -217,7 +217,7 @@ func TestAnAbandonedWaitIsNeverGrantedAndKeepsNobodyOut(t *testing.T) {
 			c.apply()
 
 			c.do(c.other, command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "handed on", Target: hold, Token: 1})
-			require.Equal(t, c.owner, c.m.locks.lookup(command.SpaceLock, "handed on").holder.session.ID)
+			require.Equal(t, c.owner, lockInfo(t, c.m, command.SpaceLock, "handed on").Holders[0].Hold.Session)
 			require.Equal(t, command.OK, c.try(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "read", Shared: true, Try: true}).Code)
 			require.Positive(t, c.resumableWaits(), "the backlog ended before the checks")
 			require.NoError(t, c.m.Check())
@@ -240,7 +240,7 @@ func TestASessionInTheBacklogOfARestartIsResumedWithoutAWait(t *testing.T) {
 		c.apply()
 	}
 	require.Equal(t, 2, c.sessions())
-	require.False(t, c.m.sessions.open(last).suspended)
+	require.False(t, c.m.sessions.open(last).Suspended)
 }
 
 func TestARunOfAnEndedSessionIsNotReportedAndLetsTheNextBegin(t *testing.T) {

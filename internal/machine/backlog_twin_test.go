@@ -62,7 +62,7 @@ func (c *chance) bulkEntry() []byte {
 	}
 	var cmds [][]byte
 	add := func(op command.Op, body command.Message) {
-		c.seqs[s.ID] = max(c.seqs[s.ID], command.Sequences(s.boot)) + 1
+		c.seqs[s.ID] = max(c.seqs[s.ID], command.Sequences(s.Boot)) + 1
 		cmds = append(cmds, command.Encode(&command.Cmd{Session: s.ID, Seq: c.seqs[s.ID], Floor: c.seqs[s.ID], Op: op, Body: command.Encode(body)}))
 	}
 	var first command.TaskID
@@ -132,15 +132,17 @@ func hasBacklog(m *Machine) bool {
 
 func noteBacklog(t *testing.T, m *Machine, seen map[string]int) {
 	for _, s := range m.sessions.remains.turns {
-		seen["requests"] += len(s.requests)
+		seen["requests"] += s.CountRequests()
 		seen["claims"] += m.tasks.CountClaims(s.ID, 1)
-		seen["runs"] += len(m.fences.runs[s.ID])
+		seen["runs"] += m.fences.CountRuns(s.ID)
 		seen["keys"] += len(m.keys.of(s.ID, 1))
 	}
 	seen["restarts"] += len(m.sessions.restarted)
-	seen["handovers"] += len(m.sessions.resumed)
-	for _, s := range m.sessions.resumed {
-		if s.handover.waits != 0 {
+	if m.locks.HandingOver() {
+		seen["handovers"]++
+	}
+	for _, s := range m.sessions.deadlines {
+		if s.Abandoning() {
 			seen["abandoned waits"]++
 		}
 	}

@@ -96,10 +96,7 @@ func (m *Machine) endSessions(to Destination) error {
 		a.Out.Events = a.Out.Events[:0]
 	}
 	m.tasks.Settle(&a.Step)
-	m.locks.due(&apply{m: m, Step: table.Step{Shared: a.Shared, Clock: 1<<64 - 1, Out: a.Out}}) // lock delays are all that is left
-	for _, n := range delays {
-		m.locks.postpone(m.locks.inUse(n.lock.space, n.lock.name), n.closed, n.shares...)
-	}
+	m.locks.IntoBackup(&a.Step, delays)
 	m.limits.IntoBackup(&a.Step)
 	m.history.restart(m.LastRev)
 	if err := m.Check(); err != nil {

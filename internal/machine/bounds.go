@@ -25,7 +25,7 @@ var defaultBounds = command.Bounds{
 // bound changes the bounds.
 func (m *Machine) bound(a *apply, c *command.Bounds) command.Result {
 	m.limit.Merge(c)
-	m.locks.trimIdle(a)
+	m.locks.TrimIdle(&a.Step)
 	m.history.skipSummary(a, uint64(len(m.history.kept()))-min(uint64(len(m.history.kept())), m.limit.Events))
 	m.history.trim()
 	m.tasks.BoundsChanged()

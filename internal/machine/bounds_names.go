@@ -5,7 +5,7 @@ import "github.com/clatter-go/clatter/internal/command"
 // used returns what m uses of each bound. Of a bound that applies to each session, name or queue,
 // that is the highest use.
 func (m *Machine) used() *command.Bounds {
-	p := m.peaks()
+	p, locks, fences := m.peaks(), m.locks.Usage(), m.fences.Usage()
 	used := &command.Bounds{
 		Memory:       m.memory(),
 		Sessions:     uint64(len(m.sessions.byID)),
@@ -13,10 +13,10 @@ func (m *Machine) used() *command.Bounds {
 		Answers:      p.answerBytes,
 		AllAnswers:   m.sessions.answers,
 		Waiters:      p.waiters,
-		Requests:     m.locks.requests + m.locks.delays,
-		RequestBytes: m.locks.bytes,
-		Fences:       m.fences.live(),
-		Runs:         m.fences.inLine,
+		Requests:     locks.Requests + locks.Delays,
+		RequestBytes: locks.Bytes,
+		Fences:       fences.Live,
+		Runs:         fences.Runs,
 		Keys:         uint64(p.store.keys),
 		KeyBytes:     uint64(p.store.bytes),
 		Dirs:         uint64(p.store.dirs),
@@ -28,8 +28,8 @@ func (m *Machine) used() *command.Bounds {
 		Events:       uint64(len(m.history.kept())),
 		EventBytes:   m.history.bytes,
 		Idle:         p.idle,
-		OnceKeys:     uint64(len(m.onceKeys.line)),
-		OnceBytes:    max(m.onceKeys.bytes, m.requests.bytes),
+		OnceKeys:     uint64(m.onceKeys.Keys.Len()),
+		OnceBytes:    max(m.onceKeys.Keys.Bytes(), m.onceKeys.Requests.Bytes()),
 	}
 	m.tasks.Usage(used)
 	return used
@@ -43,21 +43,12 @@ type peaks struct {
 
 // peaks visits every session and fence run once, and no key or lock.
 func (m *Machine) peaks() peaks {
-	p := peaks{store: m.keys.used(m.locks.reserved)}
+	p := peaks{store: m.keys.used(m.locks.Reserved)}
 	for _, s := range m.sessions.deadlines {
 		p.answers, p.answerBytes = max(p.answers, uint64(len(s.window.answers))), max(p.answerBytes, s.window.bytes)
 	}
-	for i := range m.locks.names {
-		n := &m.locks.names[i]
-		if p.idle = max(p.idle, m.locks.evictable(n)); len(n.ranked) > 0 {
-			p.waiters = max(p.waiters, uint64(n.ranked[0].waiting))
-		}
-	}
-	for _, runs := range m.fences.runs {
-		for _, r := range runs {
-			p.waiters = max(p.waiters, uint64(len(r.fence.line)))
-		}
-	}
+	p.waiters, p.idle = m.locks.Peaks()
+	p.waiters = max(p.waiters, m.fences.LongestLine())
 	return p
 }
 

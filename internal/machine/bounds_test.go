@@ -38,7 +38,7 @@ func (b *rig) acquire(who int, seq uint64, name string, under ...command.HoldRef
 
 func TestALineHasABound(t *testing.T) {
 	b := newRig(t, 4)
-	b.m.locks.limit.Waiters = 2
+	b.m.limit.Waiters = 2
 	require.Equal(t, command.OK, b.acquire(0, 1, "x").Code)
 	require.Equal(t, command.Queued, b.acquire(1, 1, "x").Code)
 	require.Equal(t, command.Queued, b.acquire(2, 1, "x").Code)
@@ -173,7 +173,7 @@ func TestADeadlockIsFoundBesideManyPaths(t *testing.T) {
 // A search that has looked at enough lets the wait in: timeouts solve what it missed.
 func TestASearchForADeadlockHasABound(t *testing.T) {
 	b := newRig(t, 3)
-	b.m.locks.limit.Edges = 0
+	b.m.limit.Edges = 0
 	b.acquire(0, 1, "x")
 	b.acquire(1, 1, "y")
 	b.acquire(0, 2, "y", command.HoldRef{Session: b.ids[0], Seq: 1})

@@ -37,7 +37,7 @@ func TestNamesComeAndGoAndNumbersNeverGoBack(t *testing.T) {
 		}
 	}
 	require.Zero(t, b.m.keys.bytes)
-	require.Len(t, b.m.fences.byName, 1)
+	require.EqualValues(t, 1, b.m.fences.Usage().Fences)
 }
 
 func TestADeletedFenceRefusesStaleTokensUntilItsCapacityIsNeeded(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 //
 //	command    decodes it, and widens the bounds by its headroom
 //	once       finds out whether a copy of it was here before (L4)
-//	named      does the same for calls that have a name of their own, see OnceKey
+//	onceKeys   does the same for calls that have a name of their own, see OnceKey
 //	execute    decodes what it asks for and does it
 //
 // Nothing of that may fail halfway. A command is refused before it has changed anything, and one
@@ -67,7 +67,7 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 	case !s.obeys(c):
 		return command.Result{Code: command.NoSession} // it has ended for the process that sent this
 	}
-	s.changing()
+	s.BeforeWrite()
 	// Acknowledgements count whatever becomes of the command: they are what empties a full
 	// window, and a sender that is refused would otherwise never get out of it.
 	s.window.acknowledge(c.Floor, c.Done, m.sessions.limit.Outstanding)
@@ -81,7 +81,7 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 		s.window.refuse(c.Seq) // the sender is told that nothing happened: no copy may happen after that
 		return refused
 	}
-	r := m.named(a, c, func() command.Result {
+	r := m.onceKeys.Run(&a.Step, c, func() command.Result {
 		if r := m.admit(s, c); r.Code != command.OK {
 			return r
 		}
@@ -128,23 +128,33 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return command.Result{}
 
 	case command.OpAcquire:
-		return table.Run(in, func(c *command.Acquire) command.Result { return m.lines(c.Space).acquire(a, s, c) })
+		return table.Run(in, func(c *command.Acquire) command.Result {
+			if c.Space == command.SpaceFence {
+				return m.acquireRun(a, s, c)
+			}
+			return m.locks.Acquire(&a.Step, &s.Requester, c)
+		})
 	case command.OpCancelWait:
-		return table.Run(in, func(c *command.CancelWait) command.Result { return m.lines(c.Space).cancel(a, s, c) })
+		return table.Run(in, func(c *command.CancelWait) command.Result { return m.cancel(a, s, c) })
 	case command.OpRelease:
-		return table.Run(in, func(c *command.Release) command.Result { return m.lines(c.Space).release(a, s, c) })
+		return table.Run(in, func(c *command.Release) command.Result {
+			if c.Space == command.SpaceFence {
+				return m.fences.Release(&a.Step, s.ID, c)
+			}
+			return m.locks.Release(&a.Step, &s.Requester, c)
+		})
 	case command.OpAnnounce:
-		return table.Run(in, func(c *command.Announce) command.Result { return m.locks.announce(a, s, c) })
+		return table.Run(in, func(c *command.Announce) command.Result { return m.locks.Announce(&a.Step, &s.Requester, c) })
 	case command.OpDowngrade:
-		return table.Run(in, func(c *command.Downgrade) command.Result { return m.locks.downgrade(a, s, c) })
+		return table.Run(in, func(c *command.Downgrade) command.Result { return m.locks.Downgrade(&a.Step, &s.Requester, c) })
 	case command.OpRevoke:
-		return table.Run(in, func(c *command.Revoke) command.Result { return m.locks.revoke(a, c) })
+		return table.Run(in, func(c *command.Revoke) command.Result { return m.locks.Revoke(&a.Step, c) })
 	case command.OpTransfer:
-		return table.Run(in, func(c *command.Transfer) command.Result { return m.locks.transfer(a, c) })
+		return table.Run(in, func(c *command.Transfer) command.Result { return m.locks.Transfer(&a.Step, c) })
 	case command.OpResize:
-		return table.Run(in, func(c *command.Resize) command.Result { return m.locks.resize(a, c) })
+		return table.Run(in, func(c *command.Resize) command.Result { return m.locks.Resize(&a.Step, c) })
 	case command.OpAdmit:
-		return table.Run(in, m.fences.admit)
+		return table.Run(in, m.fences.Admit)
 
 	case command.OpTxn:
 		c := &m.scratch.txn
@@ -156,7 +166,7 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 			r := m.keys.txn(a, c)
 			m.turns.Use(s.ID, c.Checks, a.Clock)
 			if r.Code == command.OK {
-				m.voidLatches(c)
+				m.onceKeys.VoidLatches(c)
 			}
 			c.Submits = nil // their payloads alias the log entry
 			return r
@@ -226,13 +236,13 @@ func (m *Machine) executeBatch(a *apply, s *session, op command.Op, parts []comm
 func (m *Machine) Query(q *command.Query) command.Result {
 	switch q.Kind {
 	case command.QueryLock:
-		r := m.locks.query(q, m.clock)
+		r := m.locks.Query(q, m.clock)
 		r.Rev = m.LastRev // where to watch on from
 		return r
 	case command.QueryLocks:
-		return m.locks.list(q, m.clock, m.ClusterVersion >= version.Third)
+		return m.locks.List(q, m.clock, m.ClusterVersion >= version.Third)
 	case command.QueryWait:
-		return m.lines(q.Space).queryWait(q)
+		return m.queryWait(q)
 	case command.QuerySession:
 		return m.sessions.query(q)
 	case command.QuerySessions:

@@ -22,22 +22,31 @@
 //
 // # Reading it
 //
-// One noun is one part of [Machine], with its state, its rules and its checks in files of
-// one name:
+// This package follows an entry from the log to the snapshot, in four steps:
 //
-//	machine, dispatch            the way of an entry, and of one command, through the parts
-//	backlog, *_cleanup           the limit on the work of one entry, and what it leaves for later
-//	memory*                      the estimate of the memory that all tables take, and its limit
-//	sessions*, window            who is there, and which of their commands were carried out
-//	locks*, line, names          locks, elections and semaphores; then revoke and waitgraph
-//	fences, keys*, counters, oncekeys
-//	history*                     recent events for watchers, and a summary of the dropped ones
-//	delete                       removal of the named records that never expire
-//	task_adapter                 connects package tasktable, which keeps queues, tasks and schedules
-//	seats                        who sits in the raft group
-//	upgrade, sections            the cluster version, and the snapshot layout of each version
-//	bounds*, *_room              how much of everything there may be
-//	snapshot, backup, restore    the whole state as bytes, and its way into another cluster
+//  1. The entry. [Machine.Apply] in machine.go advances the clocks (realtime.go), does what has fallen
+//     due within a budget (backlog.go), carries out the commands, and adds the outcome to the hash.
+//  2. Its session. Each command names a session (sessions*.go), whose window (window.go) recognizes a
+//     copy of it. When a session ends, each table removes what the session had.
+//  3. The dispatch. dispatch.go admits the command under the limits (bounds*.go, memory*.go) and passes
+//     it to the table that it concerns. Queries take the same way.
+//  4. The snapshot. Each replicated table codes its own sections (sections.go, snapshot.go). A backup
+//     is a snapshot without sessions (backup.go, restore.go), and upgrade.go raises the cluster version.
+//
+// The tables are packages under internal. None of them imports this package or another table. One that
+// needs sessions declares a small interface for them, which adapters.go implements:
+//
+//	locktable     locks, elections and semaphores
+//	fencetable    fences and the runs at them; waits.go has the requests that they share with locks
+//	tasktable     queues, tasks and schedules
+//	limittable    rate limiters
+//	oncetable     the results of calls that carry a once key
+//	turntable     the order of transactions that contend for keys
+//	keytable      the sorted records of keys
+//	changeindex   the names that changed in events that the history has dropped
+//
+// The rules of keys are here (keys*.go), because one transaction spans sessions, locks, keys and tasks.
+// So are three small parts: counters, the history of events for watchers, and the seats of the raft group.
 //
 // Commands, queries and their answers are defined in package command, and package table has what
 // all parts share. The scripts in testdata show what each command does, and are the place to try a

@@ -73,8 +73,8 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 	if r := t.refuse(a, c); r.Code != command.OK {
 		return r
 	}
-	if hold, ok := a.m.locks.reserved.covering(c); ok {
-		delete(a.m.locks.reserved, hold)
+	if hold, ok := a.m.locks.Reserved.Covering(c); ok {
+		delete(a.m.locks.Reserved, hold)
 	}
 	answer := &t.answer
 	made := changes{next: a.m.LastRev + 1, all: t.made[:0]}
@@ -128,7 +128,7 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 		return table.Invalid(why)
 	}
 	for i := range c.Guards {
-		if !a.m.locks.holds(a, &c.Guards[i]) {
+		if !a.m.locks.Holds(&a.Step, &c.Guards[i]) {
 			return command.Result{Code: command.StaleToken}
 		}
 	}
@@ -145,7 +145,7 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 	if c.IsTouch() && t.revision(c.Ops[0].Key) == 0 {
 		return command.Result{Code: command.Conflict, N: uint64(len(c.Checks))}
 	}
-	if r := t.lacks(c, a.m.locks.reserved); r.Code != command.OK {
+	if r := t.lacks(c, a.m.locks.Reserved); r.Code != command.OK {
 		return r
 	}
 	for i := range c.Submits {

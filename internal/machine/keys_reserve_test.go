@@ -64,7 +64,7 @@ func TestAReservationKeepsItsCapacityUntilItIsUsedOrItsHoldEnds(t *testing.T) {
 			require.Equal(t, command.StaleToken, b.send(command.OpReserve, &command.Reserve{Guard: first, Key: "a"}).Code)
 			require.Equal(t, command.OK, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "b"}).Code)
 			require.Equal(t, command.OK, b.put("b", 10*reservedBytes, other))
-			require.Empty(t, b.m.locks.reserved)
+			require.Empty(t, b.m.locks.Reserved)
 			require.Equal(t, command.Conflict, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "b"}).Code)
 			require.Equal(t, command.Full, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "c"}).Code)
 		})

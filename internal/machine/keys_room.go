@@ -2,6 +2,7 @@ package machine
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -23,8 +24,8 @@ func dirSize(dir string) uint64 { return uint64(len(dir)) + keyRoom }
 //
 // First it looks at the transaction alone, as if all keys were new. That is nearly always
 // enough, and saves a look-up for each key; growth counts exactly.
-func (t *keys) lacks(c *command.Txn, reserved reservations) command.Result {
-	if _, ok := reserved.covering(c); ok {
+func (t *keys) lacks(c *command.Txn, reserved locktable.Reservations) command.Result {
+	if _, ok := reserved.Covering(c); ok {
 		return command.Result{}
 	}
 	var most size

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
@@ -61,7 +62,7 @@ func TestTheFirstOfAHeapAreThoseOfTheSortedList(t *testing.T) {
 		var h table.Heap[*session]
 		all := []*session{}
 		for i, d := range rapid.SliceOfN(rapid.Uint64Range(0, 20), 0, 60).Draw(t, "deadlines") {
-			all = append(all, &session{Session: table.Session{ID: command.SessionID(i + 1), Deadline: d}})
+			all = append(all, &session{Requester: locktable.Requester{Session: table.Session{ID: command.SessionID(i + 1), Deadline: d}}})
 			h.Push(all[i])
 		}
 		slices.SortFunc(all, func(a, b *session) int {

@@ -37,7 +37,7 @@ func (c *bulk) takeFreePermits(d time.Duration) (slots []uint64) {
 	c.clock += uint64(d)
 	c.do(0, command.OpTick, &command.Suspend{})
 	for c.try(c.other, command.OpAcquire, ofFivePermits(1)).Code == command.OK {
-		slots = append(slots, c.m.sessions.open(c.other).asked(c.seq).more.slots...)
+		slots = append(slots, c.m.sessions.open(c.other).Request(c.seq).Slots...)
 	}
 	require.NoError(c.tb, c.m.Restore(c.m.Encode()))
 	return slots

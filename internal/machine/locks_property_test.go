@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -53,12 +53,12 @@ type mixer struct {
 }
 
 // some draws a request that is there, or one that never was.
-func (w *mixer) some(t *rapid.T) *request {
+func (w *mixer) some(t *rapid.T) *locktable.RequestInfo {
 	s := w.m.sessions.open(rapid.SampledFrom(w.sessions).Draw(t, "session"))
-	if s == nil || len(s.requests) == 0 {
+	if s == nil || s.CountRequests() == 0 {
 		t.Skip("it has none")
 	}
-	return s.requests[rapid.SampledFrom(table.SortedKeys(s.requests)).Draw(t, "request")]
+	return rapid.SampledFrom(s.Requests()).Draw(t, "request")
 }
 
 func (w *mixer) order(t *rapid.T, op command.Op, body command.Message) {
@@ -103,8 +103,8 @@ func (w *mixer) acquire(t *rapid.T) {
 		}
 	case 2:
 		a.Space, a.Name, a.Limit = command.SpaceSemaphore, "x", 2
-		if k := w.m.locks.lookup(command.SpaceSemaphore, "x"); k != nil {
-			a.Limit = uint64(k.permits)
+		if k := lockInfo(t, w.m, command.SpaceSemaphore, "x"); k != nil {
+			a.Limit = k.Permits
 		}
 		a.Permits = uint64(rapid.IntRange(1, int(a.Limit)).Draw(t, "permits"))
 	}
@@ -113,27 +113,27 @@ func (w *mixer) acquire(t *rapid.T) {
 
 func (w *mixer) release(t *rapid.T) {
 	r := w.some(t)
-	w.sendBy(t, r.session.ID, command.OpRelease, &command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token})
-	delete(w.ends, r.ref())
+	w.sendBy(t, r.Hold.Session, command.OpRelease, &command.Release{Space: r.Space, Name: r.Name, Target: r.Hold.Seq, Token: r.Token})
+	delete(w.ends, r.Hold)
 }
 
 func (w *mixer) cancel(t *rapid.T) {
 	r := w.some(t)
-	w.sendBy(t, r.session.ID, command.OpCancelWait, &command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq})
-	delete(w.ends, r.ref())
+	w.sendBy(t, r.Hold.Session, command.OpCancelWait, &command.CancelWait{Space: r.Space, Name: r.Name, Target: r.Hold.Seq})
+	delete(w.ends, r.Hold)
 }
 
 func (w *mixer) revoke(t *rapid.T) {
 	r := w.some(t)
-	w.order(t, command.OpRevoke, &command.Revoke{Space: r.lock.space, Name: r.lock.name, Token: r.token, Grace: uint64(rapid.IntRange(0, 4).Draw(t, "grace"))})
+	w.order(t, command.OpRevoke, &command.Revoke{Space: r.Space, Name: r.Name, Token: r.Token, Grace: uint64(rapid.IntRange(0, 4).Draw(t, "grace"))})
 }
 
 func (w *mixer) downgrade(t *rapid.T) {
 	r := w.some(t)
-	if r.shared || !r.held() || r.lock.space != command.SpaceLock || r.detail().places != nil {
+	if r.Shared || r.Token == 0 || r.Space != command.SpaceLock || r.Several {
 		t.Skip("not a writer")
 	}
-	w.sendBy(t, r.session.ID, command.OpDowngrade, &command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token})
+	w.sendBy(t, r.Hold.Session, command.OpDowngrade, &command.Downgrade{Name: r.Name, Target: r.Hold.Seq, Token: r.Token})
 }
 
 func (w *mixer) check(t *rapid.T) {
@@ -147,6 +147,6 @@ func (w *mixer) check(t *rapid.T) {
 			delete(w.ends, ref)
 			continue
 		}
-		require.NotNil(t, s.requests[ref.Seq], "a hold that is ending was freed at %d, before %d", w.m.clock, until)
+		require.NotNil(t, s.Request(ref.Seq), "a hold that is ending was freed at %d, before %d", w.m.clock, until)
 	}
 }

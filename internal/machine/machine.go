@@ -6,7 +6,10 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/fencetable"
 	"github.com/clatter-go/clatter/internal/machine/internal/limittable"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
+	"github.com/clatter-go/clatter/internal/machine/internal/oncetable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/machine/internal/tasktable"
 	"github.com/clatter-go/clatter/internal/machine/internal/turntable"
@@ -31,14 +34,13 @@ type Machine struct {
 	limit    command.Bounds // of all parts, each of which points to it
 	history  history
 	sessions sessions
-	locks    locks
+	locks    *locktable.Table
 	keys     keys
 	counters counters
 	tasks    *tasktable.Table
 	seats    seats
-	onceKeys onceKeys
-	requests onceKeys // see Machine.named
-	fences   fences
+	onceKeys *oncetable.Table
+	fences   *fencetable.Table
 	limits   *limittable.Table
 	arrival  arrival
 
@@ -61,7 +63,7 @@ func New() *Machine {
 		Shared:   table.Shared{ClusterVersion: version.First, LastRev: 1}, // of the empty state: to watchers revision 0 means now
 		limit:    defaultBounds,
 		sessions: newSessions(), keys: newKeys(), counters: newCounters(),
-		seats: newSeats(), onceKeys: newOnceKeys(), requests: newRequests(), fences: newFences(), limits: limittable.New(),
+		seats: newSeats(), locks: locktable.New(), onceKeys: oncetable.New(), fences: fencetable.New(), limits: limittable.New(),
 	}
 	m.tasks = tasktable.New(m.taskEnv())
 	m.wire()
@@ -76,15 +78,15 @@ func (m *Machine) Rev() command.Rev { return m.LastRev }
 // bounds of the other.
 func (m *Machine) wire() {
 	l := &m.limit
-	m.history.limit, m.sessions.limit, m.locks.limit, m.keys.limit = l, l, l, l
-	m.counters.limit, m.onceKeys.limit, m.requests.limit, m.fences.limit, m.arrival.limit = l, l, l, l, l
+	m.history.limit, m.sessions.limit, m.keys.limit, m.counters.limit, m.arrival.limit = l, l, l, l, l
+	m.onceKeys.Attach(l)
 	m.limits.Attach(l)
-	m.locks.sessions, m.locks.version = &m.sessions, &m.ClusterVersion
-	m.fences.locks = &m.locks
+	m.locks.Attach(m.lockEnv())
+	m.fences.Attach(l, sharedSessions{&m.sessions})
 	m.tasks.Attach(m.taskEnv())
 	m.keys.real = &m.Real
-	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, taskPart{m.tasks}, &m.fences, limitPart{m.limits}, &m.arrival}
-	m.sessions.parts = m.parts
+	m.parts = []part{&m.sessions, lockPart{m.locks}, &m.keys, &m.counters, taskPart{m.tasks}, fencePart{Table: m.fences}, limitPart{m.limits}, &m.arrival}
+	m.sessions.parts, m.sessions.locks = m.parts, m.locks
 }
 
 // apply is the step for the tables of this package, which reach each other through m.

@@ -27,7 +27,7 @@ const (
 	limiterMemory = 1024
 	bucketMemory  = 160
 	leaseMemory   = 48
-	onceMemory    = 80 // beyond what onceResult.size counts
+	onceMemory    = 80 // beyond what package oncetable counts
 	eventMemory   = 224
 )
 
@@ -58,17 +58,15 @@ func (m *Machine) memory() uint64 {
 
 // storedMemory is memory without the history and the finished tasks, which have shares of their own.
 func (m *Machine) storedMemory() uint64 {
-	l, limits := &m.locks, m.limits.Usage()
+	locks, fences, limits, once := m.locks.Usage(), m.fences.Usage(), m.limits.Usage(), m.onceKeys
+	names, nameBytes := m.locks.CountNames()
 	taskBytes, taskRecords := m.tasks.StoredMemory()
-	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + limits.KeyBytes +
-		m.onceKeys.bytes + m.requests.bytes + taskBytes + m.arrival.size
-	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns))*sessionMemory + l.requests*holdMemory + uint64(len(l.reserved))*reservedBytes
-	for i := range l.names {
-		bytes += l.names[i].bytes
-		n += uint64(l.names[i].len()) * nameMemory
-	}
+	bytes := m.sessions.answers + locks.Bytes + nameBytes + m.keys.bytes + m.counters.nameBytes + fences.NameBytes + limits.KeyBytes +
+		once.Keys.Bytes() + once.Requests.Bytes() + taskBytes + m.arrival.size
+	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns)) * sessionMemory
+	n += locks.Requests*holdMemory + names*nameMemory + uint64(len(m.locks.Reserved))*reservedBytes
 	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
-	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.line)+len(m.requests.line))*onceMemory
+	n += fences.Fences*fenceMemory + fences.Runs*runMemory + uint64(once.Keys.Len()+once.Requests.Len())*onceMemory
 	n += limits.Limiters*limiterMemory + limits.Buckets*bucketMemory + limits.Leases*leaseMemory
 	return n + table.Allocated(bytes) + taskRecords + m.history.trimmed.memory()
 }

@@ -45,7 +45,7 @@ func (m *Machine) admit(s *session, c *command.Cmd) command.Result {
 // chargesOnceKey reports whether the result of c's once key needs admission. Without that, such
 // results would use up the shares of work and locks. The first few are free.
 func (m *Machine) chargesOnceKey(c *command.Cmd) bool {
-	return m.ClusterVersion >= version.Third && c.Once.Key != "" && m.onceKeys.bytes+m.requests.bytes > m.limit.Memory/512 && !c.Relieves()
+	return m.ClusterVersion >= version.Third && c.Once.Key != "" && m.onceKeys.Keys.Bytes()+m.onceKeys.Requests.Bytes() > m.limit.Memory/512 && !c.Relieves()
 }
 
 // alwaysHeld is the memory that holds may take whatever else is stored: about 400 plain ones.
@@ -59,25 +59,17 @@ func (m *Machine) amongFirstHolds(c *command.Cmd, more uint64) bool {
 	}
 	var request command.Acquire
 	request.Fields(new(codec.Reader(c.Body, m.ClusterVersion)))
-	holds := m.locks.requests + m.locks.delays
-	return m.locks.of(request.Space) != nil && holds*(holdMemory+nameMemory)+m.locks.bytes+more <= alwaysHeld
+	locks := m.locks.Usage()
+	return m.locks.HasSpace(request.Space) && (locks.Requests+locks.Delays)*(holdMemory+nameMemory)+locks.Bytes+more <= alwaysHeld
 }
 
 // evictIdleNames forgets idle names until more bytes fit below most. Its work is bounded by more and by
-// the default limit on idle names. It skips resized semaphores, and below version 5 stops at the first one.
+// the default limit on idle names.
 func (m *Machine) evictIdleNames(more, most uint64) {
 	if m.ClusterVersion < version.Third {
 		return
 	}
-	left := more/nameMemory + defaultBounds.Idle
-	for i := range m.locks.names {
-		for n := &m.locks.names[i]; left > 0 && m.locks.evictable(n) > 0 && m.storedMemory()+more > most; left-- {
-			if !m.locks.keepsSizes() && n.idle.First.use.first != 0 {
-				break
-			}
-			m.locks.evictOldest(n)
-		}
-	}
+	m.locks.EvictIdle(more/nameMemory+defaultBounds.Idle, func() bool { return m.storedMemory()+more > most })
 }
 
 // growth estimates the memory that a command would add, and returns the share that applies to it.
@@ -111,7 +103,7 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 	case command.OpAcquire:
 		var c command.Acquire
 		c.Fields(in)
-		if m.reclaims(s, &c) {
+		if m.locks.Reclaims(&s.Requester, &c) {
 			return 0, command.LockShare
 		}
 		return size + 8*min(c.Permits, command.MaxPermits) + uint64(1+len(c.More))*(holdMemory+nameMemory), command.LockShare
@@ -120,12 +112,11 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 		if m.ClusterVersion >= version.Third {
 			c.Fields(in)
 		}
-		r := s.request(command.SpaceElection, c.Name, c.Target)
-		return unless(r != nil && len(c.Value) <= len(r.detail().value), 0), command.LockShare
+		return unless(s.Replaces(&c), 0), command.LockShare
 	case command.OpResize:
-		return unless(!m.locks.keepsSizes() || m.locks.lookup(command.SpaceSemaphore, name) != nil, nameMemory), command.LockShare
+		return unless(!m.locks.ResizeAdds(name), nameMemory), command.LockShare
 	case command.OpAdmit:
-		return unless(m.fences.byName[name] != nil, fenceMemory), command.LockShare
+		return unless(m.fences.Has(name), fenceMemory), command.LockShare
 	case command.OpTake:
 		var c command.Take
 		c.Fields(in)
@@ -133,19 +124,6 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 	default:
 	}
 	return more, command.DataShare
-}
-
-// reclaims reports whether c asks for a hold that its resumed session has already, and adds no bytes to it.
-func (m *Machine) reclaims(s *session, c *command.Acquire) bool {
-	if m.ClusterVersion < version.Third {
-		return false
-	}
-	size := len(c.Label)
-	if c.Space != command.SpaceLock || string(c.Value) != command.ValueRetain { // the mark is not stored
-		size += len(c.Value)
-	}
-	r := m.locks.inherited(s, c)
-	return r != nil && size <= len(r.detail().label)+len(r.detail().value)
 }
 
 // admitSession is admit for a new session. An operator needs one to raise the limit.
@@ -158,7 +136,7 @@ func (m *Machine) admitSession(h command.Headroom) command.Result {
 }
 
 func (m *Machine) txnGrowth(c *command.Txn) (more uint64, share command.Share) {
-	if _, reserved := m.locks.reserved.covering(c); reserved || c.Problem(m.ClusterVersion) != "" {
+	if _, reserved := m.locks.Reserved.Covering(c); reserved || c.Problem(m.ClusterVersion) != "" {
 		return 0, command.DataShare
 	}
 	if g := m.keys.growth(c); g.bytes > 0 {
@@ -174,4 +152,9 @@ func (m *Machine) txnGrowth(c *command.Txn) (more uint64, share command.Share) {
 // memoryShort reports whether there is no memory for more bytes that a running task reports.
 func (m *Machine) memoryShort(more int) bool {
 	return m.ClusterVersion >= version.Second && m.storedMemory()+uint64(more) > m.memoryFor(command.ReportShare, command.NoHeadroom)
+}
+
+// memoryHalfUsed reports whether more than half of the memory that locks may fill is used.
+func (m *Machine) memoryHalfUsed() bool {
+	return m.storedMemory() > m.memoryFor(command.LockShare, command.NoHeadroom)/2
 }

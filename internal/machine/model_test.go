@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -126,8 +127,8 @@ func (e *explorer) replay(path []int) (*Machine, facts) {
 		case "release 3":
 			c.Body = command.Encode(&command.Release{Space: command.SpaceLock, Name: "x", Target: 3, Token: f.token})
 		case "other releases":
-			if r := m.sessions.open(2).requests[1]; r != nil {
-				c.Body = command.Encode(&command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: r.token})
+			if r := m.sessions.open(2).Request(1); r != nil {
+				c.Body = command.Encode(&command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: r.Token})
 			}
 		}
 		others := held(m)
@@ -137,11 +138,11 @@ func (e *explorer) replay(path []int) (*Machine, facts) {
 		f.cancelled = f.cancelled || e.moves[i].name == "cancel 1"
 		f.released = f.released || e.moves[i].name == "release 3" && code == command.OK
 		if holder(m) == 3 {
-			f.token = held(m).token
+			f.token = held(m).Token
 		}
 		e.judge(m, f, path)
-		if now := held(m); c.Session == 1 && others != nil && others.session.ID == 2 {
-			require.Same(e.t, others, now, "a command of session 1 freed the hold of session 2: %s", e.story(path))
+		if now := held(m); c.Session == 1 && others != nil && others.Hold.Session == 2 {
+			require.Equal(e.t, others, now, "a command of session 1 freed the hold of session 2: %s", e.story(path))
 		}
 	}
 	return m, f
@@ -149,12 +150,12 @@ func (e *explorer) replay(path []int) (*Machine, facts) {
 
 func (e *explorer) judge(m *Machine, f facts, path []int) {
 	require.NoError(e.t, m.Check(), "%s", e.story(path))
-	mine := m.sessions.open(1).requests
+	mine := m.sessions.open(1)
 	if f.cancelled {
-		require.NotContains(e.t, mine, uint64(1), "%s", e.story(path))
+		require.Nil(e.t, mine.Request(1), "%s", e.story(path))
 	}
 	if f.released {
-		require.NotContains(e.t, mine, uint64(3), "%s", e.story(path))
+		require.Nil(e.t, mine.Request(3), "%s", e.story(path))
 	}
 }
 
@@ -166,16 +167,20 @@ func (e *explorer) story(path []int) string {
 	return strings.Join(names, "; ")
 }
 
-func held(m *Machine) *request {
-	if k := m.locks.lookup(command.SpaceLock, "x"); k != nil {
-		return k.holder
+func held(m *Machine) *locktable.RequestInfo {
+	for _, s := range m.sessions.deadlines {
+		for _, r := range s.Requests() {
+			if r.Name == "x" && r.Token != 0 {
+				return r
+			}
+		}
 	}
 	return nil
 }
 
 func holder(m *Machine) uint64 {
-	if h := held(m); h != nil && h.session.ID == 1 {
-		return h.seq
+	if h := held(m); h != nil && h.Hold.Session == 1 {
+		return h.Hold.Seq
 	}
 	return 0
 }

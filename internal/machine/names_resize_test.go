@@ -38,7 +38,7 @@ func TestAnIdleSemaphoreKeepsItsSizeFromVersion5(t *testing.T) {
 			require.True(t, r.useSemaphore(fmt.Sprint(i)))
 		}
 		r.pass(time.Second)
-		require.Equal(t, 2+kept, r.m.locks.of(command.SpaceSemaphore).len())
+		require.Equal(t, 2+kept, countNames(r.m, command.SpaceSemaphore))
 		require.Equal(t, kept == 0, r.useSemaphore("before"))
 		require.Equal(t, kept == 0, r.useSemaphore("after"))
 	}

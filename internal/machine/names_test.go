@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -41,7 +42,7 @@ func TestNamesUsedOnceLeaveNothingBehind(t *testing.T) {
 	first := use(10_000)
 	last := use(100_000)
 	require.InEpsilon(t, first, last, 0.1, "bytes of a snapshot")
-	require.Equal(t, 10_000, l.m.locks.names[0].len())
+	require.Equal(t, 10_000, countNames(l.m, command.SpaceLock))
 }
 
 // tokens is what a resource remembers of a name: the largest token that it has seen.
@@ -68,7 +69,7 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 		}
 		do(command.OpOpenSession, &command.OpenSession{TTL: 1, Node: "n"})
 		seen, held := tokens{}, map[string]uint64{}
-		m.locks.limit.Idle = 1
+		m.limit.Idle = 1
 		name := rapid.SampledFrom([]string{"a", "b", "c", "d"})
 		t.Repeat(map[string]func(*rapid.T){
 			"take": func(t *rapid.T) {
@@ -76,7 +77,7 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 				if held[n] != 0 {
 					t.Skip("held")
 				}
-				kept := m.locks.lookup(command.SpaceLock, n) != nil
+				kept := lockInfo(t, m, command.SpaceLock, n) != nil
 				r := do(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: n})
 				require.Equal(t, command.OK, r.Code)
 				require.Greater(t, r.Token, seen[n], "L2: a token again")
@@ -109,6 +110,27 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 // TestAHeldLockIsTwoSmallRecords keeps them within their sizes of the allocator: a field more in
 // either is 16 bytes for each of very many, on each replica.
 func TestAHeldLockIsTwoSmallRecords(t *testing.T) {
-	require.LessOrEqual(t, int(reflect.TypeFor[lock]().Size()), 64)
-	require.LessOrEqual(t, int(reflect.TypeFor[request]().Size()), 96)
+	requests, _ := reflect.TypeFor[locktable.Requester]().FieldByName("requests")
+	request := requests.Type.Elem().Elem()
+	lock, _ := request.FieldByName("lock")
+	require.LessOrEqual(t, int(lock.Type.Elem().Size()), 64)
+	require.LessOrEqual(t, int(request.Size()), 96)
+}
+
+// countNames counts the names of a space that have a record.
+func countNames(m *Machine, space command.Space) int {
+	s := m.locks.Summary(m.clock, 0)[space-1]
+	return int(s.Used + s.Idle)
+}
+
+// lockInfo describes a name, or returns nil if it has no record.
+func lockInfo(t require.TestingT, m *Machine, space command.Space, name string) *command.LockInfo {
+	r := m.Query(&command.Query{Kind: command.QueryLock, Space: space, Name: name})
+	if r.Code == command.NotFound {
+		return nil
+	}
+	require.Equal(t, command.OK, r.Code)
+	var info command.LockInfo
+	require.NoError(t, command.Decode(r.Body, &info))
+	return &info
 }

@@ -38,13 +38,7 @@ func (m *Machine) Exceed(incarnation, base uint64) {
 
 // issued looks at every name that has a token or an ID.
 func (m *Machine) issued() table.Issued {
-	highest := max(m.Base(), m.WithIncarnation(m.IDs), uint64(m.tasks.LastClaim()), m.counters.floor, m.keys.floor)
-	for i := range m.locks.names {
-		highest = max(highest, uint64(m.locks.names[i].floor))
-		for k := range m.locks.names[i].from("") {
-			highest = max(highest, uint64(k.last))
-		}
-	}
+	highest := max(m.Base(), m.WithIncarnation(m.IDs), uint64(m.tasks.LastClaim()), uint64(m.locks.HighestToken()), m.counters.floor, m.keys.floor)
 	for _, numbers := range []map[string]uint64{m.counters.blocks, m.keys.appended} {
 		for _, last := range numbers {
 			highest = max(highest, last)

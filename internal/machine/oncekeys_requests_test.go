@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/oncetable"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -47,8 +48,8 @@ func TestTenMinutesOf2000RequestsASecondLeaveOnceKeysAlone(t *testing.T) {
 	}
 	require.Equal(t, first, r.addOnce("payment"))
 	require.EqualValues(t, 1+seconds+rate*seconds, r.m.counters.values["visits"])
-	require.Len(t, r.m.onceKeys.line, 1+seconds)
-	require.Less(t, r.m.requests.bytes, defaultBounds.OnceBytes/2)
+	require.Equal(t, 1+seconds, r.m.onceKeys.Keys.Len())
+	require.Less(t, r.m.onceKeys.Requests.Bytes(), defaultBounds.OnceBytes/2)
 	require.NoError(t, r.m.Check())
 }
 
@@ -70,7 +71,7 @@ func TestARequestTakesEffectOnceWithOrWithoutItsMark(t *testing.T) {
 	require.EqualValues(t, 1, r.m.counters.values["visits"], "a deletion voids the result")
 	r.pass(61 * time.Minute)
 	r.addOnce("c")
-	require.Empty(t, r.m.requests.line)
+	require.Zero(t, r.m.onceKeys.Requests.Len())
 }
 
 func TestRequestsAtTheirLimitDoNotBlockOnceKeys(t *testing.T) {
@@ -78,6 +79,6 @@ func TestRequestsAtTheirLimitDoNotBlockOnceKeys(t *testing.T) {
 	r.m.limit.OnceBytes = 400
 	require.Equal(t, command.KeysFull, r.addOnce(requestKey(1), requestKey(2), requestKey(3)).Code)
 	require.Equal(t, command.OK, r.addOnce("payment").Code)
-	r.clock += onceLeast
+	r.clock += oncetable.MinAge
 	require.Equal(t, command.OK, r.addOnce(requestKey(3)).Code)
 }

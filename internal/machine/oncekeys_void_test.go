@@ -37,9 +37,9 @@ func TestDeletingANameVoidsItsOnceKeysFromVersion3On(t *testing.T) {
 			for i, n := range names {
 				r.seq++
 				cmd := command.Cmd{Session: r.session, Seq: r.seq, Floor: r.seq, Op: n.useOp, Once: command.OnceKey{Key: fmt.Sprint(i)}}
-				before := r.m.onceKeys.byKey[cmd.Once.Key]
+				before := r.m.onceKeys.Keys.Stored(cmd.Once.Key)
 				require.Equal(t, command.OK, r.apply(cmd, n.use).Code)
-				if r.m.onceKeys.byKey[cmd.Once.Key] != before {
+				if r.m.onceKeys.Keys.Stored(cmd.Once.Key) != before {
 					executed = append(executed, i)
 				}
 			}

@@ -8,7 +8,7 @@ import "github.com/clatter-go/clatter/internal/command"
 // node is "" if the session is not open.
 func (m *Machine) SessionOwner(id command.SessionID) (node string, resumed bool) {
 	if s := m.sessions.open(id); s != nil {
-		return s.OpenedBy.Node, s.boot > 0
+		return s.OpenedBy.Node, s.Boot > 0
 	}
 	return "", false
 }

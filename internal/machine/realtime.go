@@ -9,6 +9,8 @@ import (
 )
 
 const (
+	// second is one second in ns.
+	second = 1_000_000_000
 
 	// wallSlack separates a wall clock that was set to another time from ordinary skew.
 	wallSlack = 60 * second

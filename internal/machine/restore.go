@@ -20,7 +20,7 @@ const backupTooLarge = "bytes of memory, and the backup needs more"
 //
 //	from the backup     keys, counters, tasks, results of OnceKeys, bounds
 //	the larger of both  last tokens of names, tokens at fences, what was taken of limiters
-//	                    lock delays, from cluster version 4 on; see backup_delays.go
+//	                    lock delays, from cluster version 4 on; see backup.go in package locktable
 //	as it was           seats, index, cluster clock and version, settings of queues
 //	gone                history, and all sessions but the one that brings the backup
 //
@@ -135,7 +135,7 @@ func (t *arrival) open(moved *codec.ClockShift, cluster uint8) (*Machine, error)
 //
 // The sessions are marked as ending, but for the one that brings the backup. So what they
 // hold stays taken until their owners have stopped to believe in it, and those
-// begin anew on the state that there is now. Their holds guard no further write; see locks.holds. Watchers find their history gone.
+// begin anew on the state that there is now. Their holds guard no further write; see locktable.Table.Holds. Watchers find their history gone.
 func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64) command.Result {
 	last := max(m.Incarnation, old.Incarnation)
 	if base != 0 {
@@ -158,14 +158,14 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64
 	m.inheritRealTime(a, old)
 	skipOutage(old.tasks, old.now(), m.Real.At(a.Clock))
 	if m.ClusterVersion >= version.Fourth {
-		m.locks.inheritDelays(a, &old.locks, then)
+		m.locks.InheritDelays(&a.Step, old.locks, then)
 	}
-	m.locks.recall(&old.locks)
-	m.fences.recall(&old.fences)
+	m.locks.Recall(old.locks)
+	m.fences.Recall(old.fences)
 	m.limits.Recall(&a.Step, old.limits, uint64(max(table.SubWall(a.Wall, old.wall), 0)))
 	m.tasks.DropDeclarations(&a.Step)
 	old.tasks.KeepSettings(m.tasks, a.Clock)
-	m.keys, m.counters, m.tasks, m.onceKeys, m.requests = old.keys, old.counters, old.tasks, old.onceKeys, old.requests
+	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
 	m.wire()
 	if m.MemoryLimit() != 0 { // it describes the present machines
 		old.limit.Memory = m.limit.Memory
@@ -182,66 +182,8 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine, then, base uint64
 			m.sessions.mark(a, &command.EndSession{Session: id, Reason: "a backup was restored"})
 		}
 	}
-	m.locks.recallSizes(a, &old.locks)
+	m.locks.RecallSizes(&a.Step, old.locks)
 	return command.Result{Rev: m.LastRev}
-}
-
-// recallSizes repeats a backup's Resize for semaphores that were already used here, as by programs that
-// start before the restore. A size that was set here, or that the backup does not know, stays.
-func (l *locks) recallSizes(a *apply, old *locks) {
-	if !l.keepsSizes() {
-		return
-	}
-	for k := range old.of(command.SpaceSemaphore).from("") {
-		mine := l.lookup(k.space, k.name)
-		if !k.resized() || mine == nil || mine.use != nil && mine.use.first != 0 {
-			continue
-		}
-		if mine.permits == k.permits || k.use.had(uint64(mine.permits)) {
-			u := l.used(l.inUse(k.space, k.name))
-			u.first, u.former = k.use.first, k.use.former
-			l.setPermits(a, mine, uint64(k.permits))
-		}
-	}
-}
-
-// recall takes over the idle names that only the backup knows, with their last tokens (L2).
-func (l *locks) recall(old *locks) {
-	for i := range old.names {
-		mine, theirs := &l.names[i], &old.names[i]
-		mine.floor = max(mine.floor, theirs.floor)
-		for k := theirs.idle.First; k != nil; k = k.use.idle.Next {
-			if mine.get(k.name) == nil {
-				l.rest(l.adopt(k))
-			}
-		}
-	}
-}
-
-// adopt makes the record of a name from that of a backup. The caller must rest it or use it.
-func (l *locks) adopt(k *lock) *lock {
-	one := l.named(k.space, k.name)
-	one.last, one.permits = k.last, k.permits
-	l.used(one).first = k.use.first
-	one.use.former = k.use.former
-	return one
-}
-
-// recall keeps the larger token of each resource.
-func (t *fences) recall(old *fences) {
-	for _, name := range old.deletedNames() {
-		t.saved.BeforeWrite(name)
-		if t.byName[name] == nil {
-			t.markDeleted(t.add(&fence{name: name}))
-		}
-	}
-	for name, f := range old.byName {
-		t.saved.BeforeWrite(name)
-		if t.byName[name] == nil {
-			t.add(&fence{name: name})
-		}
-		t.byName[name].highest = max(t.byName[name].highest, f.highest)
-	}
 }
 
 func (t *arrival) ended(_ *apply, s command.SessionID, _ bool) {

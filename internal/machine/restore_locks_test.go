@@ -48,8 +48,8 @@ func (c *bulk) bringBackup(backup []byte) (r command.Result) {
 
 func (c *bulk) delaysLeft() map[string]time.Duration {
 	left := map[string]time.Duration{}
-	for _, x := range c.m.locks.timers {
-		left[x.lock.name] = time.Duration(x.at - c.clock)
+	for _, x := range c.m.locks.Timers() {
+		left[x.Name] = time.Duration(x.At - c.clock)
 	}
 	return left
 }
@@ -100,7 +100,7 @@ func TestANewClusterKeepsTheLockDelaysOfItsBackup(t *testing.T) {
 				c := newBulkAt(t, test.to.Version, time.Second)
 				require.Equal(t, command.OK, c.bringBackup(withDelays(t, from).backupFor(test.to)).Code)
 				require.Equal(t, test.want, c.delaysLeft())
-				require.Equal(t, 3, c.m.locks.of(command.SpaceLock).len(), "every name keeps its last token")
+				require.Equal(t, 3, countNames(c.m, command.SpaceLock), "every name keeps its last token")
 			})
 		}
 	}
@@ -131,7 +131,7 @@ func TestOnlyAnUnsafeRevocationEndsARunningLockDelay(t *testing.T) {
 		require.Equal(t, command.NotFound, c.try(c.other, command.OpRevoke, &revoke).Code)
 		revoke.Unsafe = true
 		require.Equal(t, want, c.try(c.other, command.OpRevoke, &revoke).Code)
-		require.Equal(t, want == command.OK, c.m.sessions.open(c.other).asked(waiter.Hold.Seq).held())
+		require.Equal(t, want == command.OK, c.m.sessions.open(c.other).Request(waiter.Hold.Seq).Token != 0)
 		require.NoError(t, c.m.Check())
 	}
 }

@@ -4,42 +4,19 @@ import (
 	"iter"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 )
 
 // This file lets Byzantine mode order the waits of a name by scores of its own.
 
 // Place describes a hold or a wait at one name.
-type Place struct {
-	Node    string
-	Score   uint64
-	Held    bool
-	Several bool // the request is for several locks
-}
+type Place = locktable.Place
 
 // Places yields the holders of a name, and then its waits in order.
 func (m *Machine) Places(space command.Space, name string) iter.Seq[Place] {
-	return func(yield func(Place) bool) {
-		k := m.locks.lookup(space, name)
-		if k == nil {
-			return
-		}
-		for _, first := range []*request{k.holder, k.first} {
-			for r := first; r != nil; r = r.next {
-				if d := r.detail(); !yield(Place{r.session.OpenedBy.Node, d.score, r.held(), d.places != nil}) {
-					return
-				}
-			}
-		}
-	}
+	return m.locks.Places(space, name)
 }
 
 // ResetScores gives all holds and waits one score, which keeps their order. It
 // changes the state, so every replica must call it after the same entry.
-func (m *Machine) ResetScores(score uint64) {
-	m.locks.sessions.each(func(s *session) {
-		for _, r := range s.requests {
-			m.locks.changingRequest(r)
-			r.fill().score = score
-		}
-	})
-}
+func (m *Machine) ResetScores(score uint64) { m.locks.ResetScores(score) }

@@ -34,7 +34,7 @@ func (m *Machine) sections() []section {
 		{30, version.Second, m.sessions.remains.Fields},
 		{34, version.Second, m.sessions.restartFields},
 		{4, version.First, m.locks.Fields},
-		{32, version.Second, m.sessions.handoverFields},
+		{32, version.Second, m.locks.HandoverFields},
 		{5, version.First, m.keys.Fields},
 		{6, version.First, m.counters.Fields},
 		{31, version.Second, m.tasks.OutcomeFields},
@@ -43,15 +43,15 @@ func (m *Machine) sections() []section {
 		{9, version.First, m.limits.Fields},
 		{10, version.First, m.arrival.Fields},
 		{11, version.First, m.seats.Fields},
-		{12, version.First, m.onceKeys.Fields},
+		{12, version.First, m.onceKeys.Keys.Fields},
 		{13, version.Second, m.Real.Fields},
 		{14, version.Second, m.tasks.EarlyPauseFields},
-		{19, version.Second, m.locks.reserved.Fields},
+		{19, version.Second, m.locks.Reserved.Fields},
 		{15, version.Second, m.tasks.DeclarationFields},
 		{16, version.Second, m.tasks.TurnFields},
 		{33, version.Second, m.tasks.CorrectionFields},
 		{150, version.Third, m.floorFields},
-		{166, version.Fifth, m.requests.Fields},
+		{166, version.Fifth, m.onceKeys.Requests.Fields},
 	}
 }
 

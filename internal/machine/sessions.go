@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -33,14 +34,14 @@ import (
 // of its commands were answered.
 type sessions struct {
 	remains   remains
-	resumed   []*session // whose handover is under way
-	restarted []*origin  // that have former sessions
+	restarted []*origin // that have former sessions
 
 	byID      map[command.SessionID]*session
 	opened    map[table.OpenRequest]*session
 	origins   map[uint64]*origin
 	deadlines table.Heap[*session] // see order
 	parts     []part               // what hangs on sessions, in the order in which it is taken down
+	locks     *locktable.Table     // whose handovers are continued with the cleanup
 	answers   uint64               // weight of all windows, as sum of session.counted
 	limit     *command.Bounds
 	saved     *table.Barrier
@@ -60,29 +61,19 @@ type origin struct {
 
 // session is one open session.
 type session struct {
-	table.Session
+	locktable.Requester // contains its table.Session
+
 	origin uint64 // the directory of its node; 0 is none
 	since  int64  // wall clock, for people
 	heir          // who may resume it
 
-	runs   []uint64 // of one that has ended: its runs at fences in order, once the cleanup has reached them
-	grants uint64   // waits that became holds; its owner is told of them as of assigned tasks
+	runs []uint64 // of one that has ended: its runs at fences in order, once the cleanup has reached them
 
 	window  window
 	counted uint64 // weight of window in sessions.answers
 
-	// By the sequence of an Acquire: holds and waits, which tie and untie alone change, and
-	// what its owner must be told until it confirms.
-	requests map[uint64]*request
-	bySeq    table.List[request] // the same, in order
-	handover handover
-	waits    int // how many of the requests are not held yet
-	notes    map[uint64]command.Note
-
 	place int    // in sessions.deadlines
 	due   uint64 // where it stands there: its deadline, or an earlier one
-
-	saved *table.Barrier // that of the table
 }
 
 func (s *session) Less(t *session) bool {
@@ -124,7 +115,8 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 	if r := a.m.admitSession(a.headroom); r.Code != command.OK {
 		return r
 	}
-	s := &session{Session: table.Session{ID: command.SessionID(a.m.NewID()), OpenedBy: key, TTL: c.TTL}, origin: c.Origin, since: a.Wall}
+	s := &session{origin: c.Origin, since: a.Wall}
+	s.ID, s.OpenedBy, s.TTL = command.SessionID(a.m.NewID()), key, c.TTL
 	s.seal, s.window.floor = string(c.Seal), 1
 	s.begins(a)
 	t.insert(s)
@@ -135,7 +127,7 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 
 // insert enters a session in all places where something looks for it; remove undoes it.
 func (t *sessions) insert(s *session) {
-	s.saved = t.saved
+	s.Attach(t.saved, s)
 	t.byID[s.ID] = s
 	t.opened[s.OpenedBy] = s
 	s.due = s.Deadline
@@ -192,7 +184,7 @@ func (t *sessions) detach(s *session) {
 // begins begins the lease of a session anew, unless it is ending: whoever ended it waits
 // for the deadline as it stood then.
 func (s *session) begins(a *apply) {
-	s.changing()
+	s.BeforeWrite()
 	if s.Ending == "" {
 		s.Deadline = s.LeaseEnd(a.Clock)
 	}
@@ -206,7 +198,7 @@ func (t *sessions) renew(a *apply, c *command.KeepAlive) command.Result {
 	answer := command.KeepAliveAnswer{States: make([]command.SessionState, len(c.Sessions))}
 	for i, id := range c.Sessions {
 		s := t.open(id)
-		if s == nil || s.suspended || s.boot != c.BootAt(i) {
+		if s == nil || s.Suspended || s.Boot != c.BootAt(i) {
 			continue // ended, for this owner at least
 		}
 		t.extend(a, s)
@@ -229,7 +221,7 @@ func (t *sessions) extend(a *apply, s *session) {
 // state is what the owner of a session learns with each renewal.
 func (s *session) state() command.SessionState {
 	return command.SessionState{
-		Open: s.Ending == "", Grants: s.grants, Assigned: s.Assigned, Cancels: s.Cancels, Ended: s.Ending, Notes: s.noted(),
+		Open: s.Ending == "", Grants: s.Grants, Assigned: s.Assigned, Cancels: s.Cancels, Ended: s.Ending, Notes: s.Notes(),
 	}
 }
 
@@ -254,9 +246,9 @@ func (t *sessions) expire(a *apply, c *command.Expire) command.Result {
 // did not ask for it: its lock delays begin, and its tasks count as lost and not as
 // handed back. What is too much for one entry is left to later ones; see sessions_cleanup.go.
 func (t *sessions) end(a *apply, s *session, crashed bool) {
-	s.changing()
+	s.BeforeWrite()
 	s.Ended = true
-	t.stopHandover(s)
+	t.locks.StopHandover(&s.Requester)
 	a.m.turns.End(s.ID, a.Clock)
 	a.Emit(command.Event{Kind: command.EventClosed, Session: s.ID})
 	if !t.endsWhole(a, s) {
@@ -312,7 +304,7 @@ func (t *sessions) Fields(k *codec.Coder) {
 	}
 }
 
-// Fields leaves out requests: locks puts them back.
+// Fields leaves out holds and waits: the lock table puts them back.
 func (s *session) Fields(k *codec.Coder) {
 	k.Uint64((*uint64)(&s.ID))
 	k.String(&s.OpenedBy.Node)
@@ -323,25 +315,19 @@ func (s *session) Fields(k *codec.Coder) {
 	k.Int64(&s.since)
 	k.Uint64(&s.Deadline)
 	k.String(&s.Ending)
-	s.heir.Fields(k)
-	k.Uint64(&s.grants)
+	s.heirFields(k)
+	k.Uint64(&s.Grants)
 	k.Uint64(&s.Assigned)
 	k.Uint64(&s.Cancels)
 	s.window.Fields(k)
-	notes := s.noted()
-	codec.List(k, &notes)
-	if k.Reading {
-		for _, n := range notes {
-			s.note(n.Seq, n)
-		}
-	}
+	s.NoteFields(k)
 }
 
 // close ends a session for its owner. While others may still believe in what it has, the process
 // before or nodes that it has lent tasks to, the session is left to expire then.
 func (t *sessions) close(a *apply, s *session, c *command.CloseSession) command.Result {
-	s.changing()
-	if s.alone <= a.Clock || s.seal == "" && a.m.tasks.CountClaims(s.ID, 1) == 0 {
+	s.BeforeWrite()
+	if s.Alone <= a.Clock || s.seal == "" && a.m.tasks.CountClaims(s.ID, 1) == 0 {
 		t.end(a, s, c.Lost)
 		return command.Result{}
 	}
@@ -349,15 +335,8 @@ func (t *sessions) close(a *apply, s *session, c *command.CloseSession) command.
 		s.Ending = "closed"
 	}
 	a.m.tasks.SessionEnding(s.ID)
-	s.Deadline = s.alone
+	s.Deadline = s.Alone
 	s.due = s.Deadline
 	t.deadlines.Fix(s.place)
 	return command.Result{}
-}
-
-// changing is the write barrier of a session.
-func (s *session) changing() {
-	if s.saved != nil {
-		s.saved.BeforeWrite(s)
-	}
 }

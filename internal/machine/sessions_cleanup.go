@@ -68,7 +68,7 @@ func (t *sessions) endsWhole(a *apply, s *session) bool {
 	if *spent < endingSlices*slice {
 		most = max(most, slice/smallSession)
 	}
-	n := len(s.requests) + len(a.m.fences.runs[s.ID]) + a.m.tasks.CountClaims(s.ID, most+1)
+	n := s.CountRequests() + a.m.fences.CountRuns(s.ID) + a.m.tasks.CountClaims(s.ID, most+1)
 	if n <= most {
 		n += len(a.m.keys.of(s.ID, most+1-n))
 	}
@@ -88,22 +88,23 @@ func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
 	m.tasks.DeferCleanup(&a.Step, &s.Session)
 	m.arrival.ended(a, s.ID, crashed)
 	t.remove(s)
-	s.window, s.notes = window{}, nil
+	s.window = window{}
+	s.DropNotes()
 	t.remains.add(s)
 	a.Behind = true
 }
 
 func (t *sessions) next() (uint64, bool) {
-	return 0, len(t.remains.turns)+len(t.resumed)+len(t.restarted) > 0
+	return 0, len(t.remains.turns)+len(t.restarted) > 0 || t.locks.HandingOver()
 }
 
 // due continues restarts and handovers, and cleans up after ended sessions. Locks that somebody waits for come first.
 func (t *sessions) due(a *apply) {
 	t.replaceAll(a)
-	t.handOverAll(a)
+	t.locks.HandOverAll(&a.Step)
 	r := &t.remains
-	if len(r.turns) > 0 && len(r.turns[0].requests) > 0 {
-		a.m.locks.purgeContended(a)
+	if len(r.turns) > 0 && r.turns[0].CountRequests() > 0 {
+		t.locks.PurgeContended(&a.Step)
 	}
 	for len(r.turns) > 0 && a.Spend(table.WorkCleanup) {
 		s := r.turns[0]
@@ -122,23 +123,15 @@ func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 	n := 0
 	more := func() bool { n++; return n == 1 || n <= cleanupTurn && a.Spend(table.WorkCleanup) }
 	if s.runs == nil {
-		s.runs = table.SortedKeys(m.fences.runs[s.ID])
+		s.runs = m.fences.Runs(s.ID)
 	}
 	for ; len(s.runs) > 0; s.runs = s.runs[1:] {
 		if !more() {
 			return false
 		}
-		m.fences.leave(a, m.fences.runs[s.ID][s.runs[0]])
+		m.fences.Drop(&a.Step, s.ID, s.runs[0])
 	}
-	for s.bySeq.First != nil {
-		if !more() {
-			return false
-		}
-		told := len(a.Out.Events)
-		m.locks.drop(a, s.bySeq.First)
-		a.Spent[table.WorkCleanup] += len(a.Out.Events) - told // one release may admit many readers
-	}
-	if !m.tasks.CleanUp(&a.Step, &s.Session, more) {
+	if !m.locks.CleanUp(&a.Step, &s.Requester, more) || !m.tasks.CleanUp(&a.Step, &s.Session, more) {
 		return false
 	}
 	for _, key := range m.keys.of(s.ID, cleanupTurn+1) {
@@ -156,13 +149,14 @@ func (r *remains) Fields(k *codec.Coder) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		var s *session
 		if k.Reading {
-			s = &session{Session: table.Session{Ended: true}}
+			s = &session{}
+			s.Ended = true
 		} else {
 			s = r.turns[i]
 		}
 		k.Uint64((*uint64)(&s.ID))
 		k.String(&s.OpenedBy.Node)
-		k.Uint64(&s.boot)
+		k.Uint64(&s.Boot)
 		k.Bool(&s.Crashed)
 		k.Bool(&s.OneClaim)
 		if k.Reading {

@@ -25,6 +25,6 @@ func (t *sessions) lend(a *apply, s *session, c *command.Lend) command.Result {
 		return command.Result{Code: command.Conflict}
 	}
 	t.extend(a, s)
-	s.alone = min(s.Deadline, table.Later(a.Clock, table.Later(c.For, c.For/10)))
+	s.Alone = min(s.Deadline, table.Later(a.Clock, table.Later(c.For, c.For/10)))
 	return command.Result{}
 }

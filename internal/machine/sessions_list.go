@@ -22,7 +22,7 @@ func (t *sessions) mark(a *apply, c *command.EndSession) command.Result {
 	case s == nil:
 		return command.Result{Code: command.NotFound}
 	case s.Ending == "":
-		s.changing()
+		s.BeforeWrite()
 		s.Ending = c.Reason
 		a.m.tasks.SessionEnding(s.ID)
 		a.Emit(command.Event{Kind: command.EventEnding, Session: s.ID, Body: []byte(c.Reason)})
@@ -66,7 +66,7 @@ func (t *sessions) after(id command.SessionID, n int) []command.SessionID {
 func (s *session) info(clock uint64) command.SessionInfo {
 	return command.SessionInfo{
 		ID: s.ID, Node: s.OpenedBy.Node, TTL: s.TTL, Left: max(s.Deadline, clock) - clock,
-		Holds: uint64(len(s.requests) - s.waits), Waits: uint64(s.waits),
-		Since: s.since, Boot: s.boot, Suspended: s.suspended, Ended: s.Ending,
+		Holds: uint64(s.CountRequests() - s.CountWaits()), Waits: uint64(s.CountWaits()),
+		Since: s.since, Boot: s.Boot, Suspended: s.Suspended, Ended: s.Ending,
 	}
 }

@@ -51,7 +51,7 @@ func (t *sessions) replaceOne(a *apply, s *session) {
 	if o := t.origins[s.origin]; o == nil || o.boot == s.OpenedBy.Boot {
 		return
 	}
-	s.changing()
+	s.BeforeWrite()
 	t.detach(s)
 	if s.origin = 0; s.seal != "" {
 		s.vacate(a)

@@ -25,30 +25,25 @@ import (
 // sealSize is that of a hash: a seal is one.
 const sealSize = sha256.Size
 
-// heir is what a session knows of the process that has it and of the next one.
+// heir is what a session knows of the process that has it and of the next one, beside the Boot,
+// Suspended and Alone of [table.Session].
 type heir struct {
-	boot      uint64 // how often it was resumed: on top of each sequence of its commands
-	seal      string // of the next process's proof; "" if there can be none
-	suspended bool   // nobody believes in it until it is resumed
-	process   uint64 // that has resumed it, see Resume
-
-	// alone is the cluster time from which on no process before this one believes in it, nor one
-	// that has borrowed its tasks. Nothing that the session holds may be free, or be believed in, before.
-	alone uint64
+	seal    string // of the next process's proof; "" if there can be none
+	process uint64 // that has resumed it, see Resume
 }
 
-func (h *heir) Fields(k *codec.Coder) {
-	k.Uint64(&h.boot)
-	k.String(&h.seal)
-	k.Bool(&h.suspended)
-	k.Uint64(&h.process)
-	k.Uint64(&h.alone)
+func (s *session) heirFields(k *codec.Coder) {
+	k.Uint64(&s.Boot)
+	k.String(&s.seal)
+	k.Bool(&s.Suspended)
+	k.Uint64(&s.process)
+	k.Uint64(&s.Alone)
 }
 
 // obeys reports whether a command is from the process that has the session. A copy of
 // the Suspend that ended its time finds that done.
 func (s *session) obeys(c *command.Cmd) bool {
-	return command.BootOf(c.Seq) == s.boot && (!s.suspended || c.Op == command.OpSuspend)
+	return command.BootOf(c.Seq) == s.Boot && (!s.Suspended || c.Op == command.OpSuspend)
 }
 
 // suspend is the farewell of a process that will be followed by another.
@@ -64,9 +59,8 @@ func (t *sessions) suspend(a *apply, s *session) command.Result {
 // vacate leaves a session to the next process: nobody believes in it. Its holds stay, but
 // a wait would be granted to nobody.
 func (s *session) vacate(a *apply) {
-	s.suspended = true
-	a.m.locks.abandon(a, s)
-	a.m.locks.continueHandover(a, s)
+	s.Suspended = true
+	a.m.locks.SessionSuspended(&a.Step, &s.Requester)
 }
 
 // resume makes the sender the owner of a session.
@@ -90,24 +84,25 @@ func (t *sessions) resume(a *apply, c *command.Resume) command.Result {
 		return command.Result{Code: command.Stale}
 	}
 	s := t.open(c.Session)
-	if s == nil || s.seal == "" || s.seal != string(command.Seal(c.Proof)) || s.Ending != "" || s.boot == command.MaxBoot {
+	if s == nil || s.seal == "" || s.seal != string(command.Seal(c.Proof)) || s.Ending != "" || s.Boot == command.MaxBoot {
 		return command.Result{Code: command.NotFound} // for whatever reason: who guesses learns nothing
 	}
 	t.replaceOne(a, s) // it may be in the backlog of its node's restart
-	s.changing()
+	s.BeforeWrite()
 	// The process before may believe until its last renewal has run out, unless it has said
 	// farewell or is the sender itself.
-	if !s.suspended && (c.Process == 0 || c.Process != s.process) {
-		s.alone = max(s.alone, s.Deadline)
+	if !s.Suspended && (c.Process == 0 || c.Process != s.process) {
+		s.Alone = max(s.Alone, s.Deadline)
 	}
 	// Taken out while the tables still find it: they go by what changes now.
 	t.remove(s)
 	s.OpenedBy, s.origin, s.seal = key, c.Origin, string(c.Seal)
-	s.boot, s.suspended, s.process = s.boot+1, false, c.Process
-	s.window, s.notes = window{floor: command.Sequences(s.boot) + 1}, nil
+	s.Boot, s.Suspended, s.process = s.Boot+1, false, c.Process
+	s.window = window{floor: command.Sequences(s.Boot) + 1}
+	s.DropNotes()
 	s.begins(a)
 	t.insert(s)
-	a.m.locks.inherit(a, s)
+	a.m.locks.SessionResumed(&a.Step, &s.Requester)
 	return s.resumed(a)
 }
 
@@ -115,23 +110,17 @@ func (t *sessions) resume(a *apply, c *command.Resume) command.Result {
 // believe.
 func (s *session) resumed(a *apply) command.Result {
 	info := s.info(a.Clock)
-	return command.Result{N: max(s.alone, a.Clock) - a.Clock, Body: command.Encode(&info)}
+	return command.Result{N: max(s.Alone, a.Clock) - a.Clock, Body: command.Encode(&info)}
 }
 
 // checkHeir verifies that an earlier process has left only holds that the present one may ask for,
 // and waits that are being removed. A stored answer would be given to a command of the next one (L4).
 func (s *session) checkHeir() error {
-	if s.boot > command.MaxBoot || s.seal != "" && len(s.seal) != sealSize {
-		return fmt.Errorf("L3: session %x of boot %d has a seal of %d bytes", uint64(s.ID), s.boot, len(s.seal))
+	if s.Boot > command.MaxBoot || s.seal != "" && len(s.seal) != sealSize {
+		return fmt.Errorf("L3: session %x of boot %d has a seal of %d bytes", uint64(s.ID), s.Boot, len(s.seal))
 	}
-	if s.window.floor <= command.Sequences(s.boot) {
-		return fmt.Errorf("L4: session %x of boot %d keeps answers of the process before", uint64(s.ID), s.boot)
+	if s.window.floor <= command.Sequences(s.Boot) {
+		return fmt.Errorf("L4: session %x of boot %d keeps answers of the process before", uint64(s.ID), s.Boot)
 	}
-	for _, r := range s.requests {
-		abandoned := !r.held() && (s.suspended || r.orphaned())
-		if abandoned && r.seq > s.handover.waits || command.BootOf(r.seq) > s.boot {
-			return fmt.Errorf("L3: session %x of boot %d waits for nobody: %d", uint64(s.ID), s.boot, r.seq)
-		}
-	}
-	return nil
+	return s.CheckInherited()
 }

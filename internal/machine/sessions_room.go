@@ -63,11 +63,11 @@ func (m *Machine) usesGranted(s *session, c *command.Cmd) bool {
 	case command.OpAcquire:
 		var request command.Acquire
 		request.Fields(in)
-		return m.reclaims(s, &request)
+		return m.locks.Reclaims(&s.Requester, &request)
 	case command.OpTxn:
 		var txn command.Txn
 		txn.Fields(in)
-		_, reserved := m.locks.reserved.covering(&txn)
+		_, reserved := m.locks.Reserved.Covering(&txn)
 		return reserved
 	default:
 		return false

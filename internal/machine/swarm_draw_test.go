@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -161,7 +162,7 @@ func (g *swarm) command(op command.Op) swarmCmd {
 	}
 	c.Cmd.Op, c.Cmd.Session, c.Cmd.Seq, c.Cmd.Body = op, g.sender, g.seq, nil
 	if s := g.m.sessions.open(g.sender); s != nil {
-		c.Cmd.Seq += command.Sequences(s.boot)
+		c.Cmd.Seq += command.Sequences(s.Boot)
 	}
 	if c.Cmd.Floor != 0 || !g.mostly() {
 		c.Cmd.Floor = c.Cmd.Seq - min(c.Cmd.Seq, c.Cmd.Floor)
@@ -190,9 +191,9 @@ func (g *swarm) task() command.TaskID {
 	return swarmPick(g, g.tasks[max(0, len(g.tasks)-swarmPick(g, 2, 6, 1000)):]...)
 }
 
-func (g *swarm) request() *request {
+func (g *swarm) request() *locktable.RequestInfo {
 	if s := g.m.sessions.open(g.session()); s != nil && g.mostly() {
-		return s.requests[swarmPick(g, table.SortedKeys(s.requests)...)]
+		return swarmPick(g, s.Requests()...)
 	}
 	return nil
 }

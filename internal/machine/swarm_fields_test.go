@@ -136,13 +136,13 @@ func (g *swarm) relate(body any) {
 		}
 	case *command.Resume:
 		if s := g.m.sessions.open(b.Session); s != nil && g.mostly() {
-			b.Nonce, b.Proof, b.Seal = g.seq, command.Proof(nil, s.boot+1), command.Seal(command.Proof(nil, s.boot+2))
+			b.Nonce, b.Proof, b.Seal = g.seq, command.Proof(nil, s.Boot+1), command.Seal(command.Proof(nil, s.Boot+2))
 		}
 	case *command.KeepAlive:
 		if g.mostly() {
 			b.Sessions, b.Boots = table.SortedKeys(g.m.sessions.byID), nil
 			for _, id := range b.Sessions {
-				b.Boots = append(b.Boots, g.m.sessions.byID[id].boot)
+				b.Boots = append(b.Boots, g.m.sessions.byID[id].Boot)
 			}
 		}
 	case *command.Bounds:
@@ -227,7 +227,7 @@ func (g *swarm) relateLocks(body any) {
 		}
 	case *command.HoldRef:
 		if r := g.request(); r != nil {
-			*b = r.ref()
+			*b = r.Hold
 		}
 	case *command.Guard, *command.CancelWait, *command.Release, *command.Announce, *command.Downgrade, *command.Revoke:
 		g.relateHold(reflect.ValueOf(b).Elem())
@@ -260,11 +260,11 @@ func (g *swarm) relateCron(b *command.Cron) {
 
 func (g *swarm) relateHold(v reflect.Value) {
 	var fields map[string]any
-	runs := g.m.fences.runs[g.sender]
-	if seq := swarmPick(g, table.SortedKeys(runs)...); seq != 0 && g.IntN(2) == 0 {
-		fields = map[string]any{"Space": command.SpaceFence, "Name": runs[seq].fence.name, "Target": seq, "Token": runs[seq].token}
+	if seq := swarmPick(g, g.m.fences.Runs(g.sender)...); seq != 0 && g.IntN(2) == 0 {
+		name, token := g.m.fences.Run(g.sender, seq)
+		fields = map[string]any{"Space": command.SpaceFence, "Name": name, "Target": seq, "Token": token}
 	} else if r := g.request(); r != nil {
-		g.sender, fields = r.session.ID, map[string]any{"Space": r.lock.space, "Name": r.lock.name, "Target": r.seq, "Token": r.token, "Hold": r.ref()}
+		g.sender, fields = r.Hold.Session, map[string]any{"Space": r.Space, "Name": r.Name, "Target": r.Hold.Seq, "Token": r.Token, "Hold": r.Hold}
 	}
 	for name, value := range fields {
 		if f := v.FieldByName(name); f.IsValid() {

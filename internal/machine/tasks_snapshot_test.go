@@ -73,9 +73,9 @@ func live(t *testing.T, snapshot []byte) bool {
 			op   command.Op
 			body command.Message
 		}{{command.OpWant, &command.Want{Queue: "jobs", N: 3}}, {command.OpSubmit, &command.Submit{Queue: "jobs", Tasks: []command.TaskSpec{{OrderKey: "a", Unique: "u"}}}}} {
-			s.window = window{floor: command.Sequences(s.boot) + 1}
+			s.window = window{floor: command.Sequences(s.Boot) + 1}
 			m.sessions.weigh(s)
-			cmds = append(cmds, command.Encode(&command.Cmd{Session: id, Seq: command.Sequences(s.boot) + uint64(len(cmds)+1), Op: c.op, Body: command.Encode(c.body)}))
+			cmds = append(cmds, command.Encode(&command.Cmd{Session: id, Seq: command.Sequences(s.Boot) + uint64(len(cmds)+1), Op: c.op, Body: command.Encode(c.body)}))
 		}
 	}
 	cmds = append(cmds,

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/locktable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
@@ -114,7 +115,7 @@ func (c *chance) command() *command.Cmd {
 	if s == nil {
 		return cmd
 	}
-	next := max(c.seqs[s.ID], command.Sequences(s.boot)) + 1
+	next := max(c.seqs[s.ID], command.Sequences(s.Boot)) + 1
 	c.seqs[s.ID], cmd.Seq = next, next
 	if c.IntN(10) == 0 { // a copy, or what looks like one
 		cmd.Seq -= min(next-1, c.Uint64N(5))
@@ -157,13 +158,12 @@ func (c *chance) waited(op command.Op) uint64 {
 }
 
 // request draws one that is there.
-func (c *chance) request() *request {
+func (c *chance) request() *locktable.RequestInfo {
 	s := c.m.sessions.open(c.session())
-	if s == nil || len(s.requests) == 0 {
+	if s == nil || s.CountRequests() == 0 {
 		return nil
 	}
-	seqs := table.SortedKeys(s.requests)
-	return s.requests[seqs[c.IntN(len(seqs))]]
+	return s.Requests()[c.IntN(s.CountRequests())]
 }
 
 // task draws the ID of a task that is there, sometimes that of a forgotten one, or 0.
@@ -196,14 +196,14 @@ func (c *chance) fit(cmd *command.Cmd, body any) {
 		}
 	case *command.Resume:
 		if s := c.m.sessions.open(b.Session); s != nil {
-			b.Proof, b.Seal = command.Proof(nil, s.boot+1), command.Seal(command.Proof(nil, s.boot+2))
+			b.Proof, b.Seal = command.Proof(nil, s.Boot+1), command.Seal(command.Proof(nil, s.Boot+2))
 		}
 		b.Nonce, b.Boot, b.Origin = c.nonce, c.nonce/200, c.Uint64N(4)
 	case *command.KeepAlive:
 		*b = command.KeepAlive{}
 		for _, id := range table.SortedKeys(c.m.sessions.byID) {
 			if c.IntN(5) > 0 {
-				b.Sessions, b.Boots = append(b.Sessions, id), append(b.Boots, c.m.sessions.byID[id].boot)
+				b.Sessions, b.Boots = append(b.Sessions, id), append(b.Boots, c.m.sessions.byID[id].Boot)
 			}
 		}
 	case *command.Txn:
@@ -314,28 +314,28 @@ func (c *chance) fitHold(cmd *command.Cmd, body any) {
 	}
 	switch b := body.(type) {
 	case *command.CancelWait:
-		cmd.Session, *b = r.session.ID, command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq}
+		cmd.Session, *b = r.Hold.Session, command.CancelWait{Space: r.Space, Name: r.Name, Target: r.Hold.Seq}
 	case *command.Release:
-		cmd.Session, *b = r.session.ID, command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token}
-		for _, seq := range table.SortedKeys(c.m.fences.runs[cmd.Session]) {
-			run := c.m.fences.runs[cmd.Session][seq]
-			*b = command.Release{Space: command.SpaceFence, Name: run.fence.name, Target: seq, Token: run.token}
+		cmd.Session, *b = r.Hold.Session, command.Release{Space: r.Space, Name: r.Name, Target: r.Hold.Seq, Token: r.Token}
+		for _, seq := range c.m.fences.Runs(cmd.Session) {
+			name, token := c.m.fences.Run(cmd.Session, seq)
+			*b = command.Release{Space: command.SpaceFence, Name: name, Target: seq, Token: token}
 		}
 	case *command.Announce:
-		cmd.Session, b.Name, b.Target, b.Token = r.session.ID, r.lock.name, r.seq, r.token
+		cmd.Session, b.Name, b.Target, b.Token = r.Hold.Session, r.Name, r.Hold.Seq, r.Token
 	case *command.Reserve:
-		b.Guard = command.Guard{Space: r.lock.space, Name: r.lock.name, Hold: r.ref(), Token: r.token}
+		b.Guard = r.Guard
 	case *command.Downgrade:
-		cmd.Session, *b = r.session.ID, command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token}
+		cmd.Session, *b = r.Hold.Session, command.Downgrade{Name: r.Name, Target: r.Hold.Seq, Token: r.Token}
 	case *command.Revoke:
-		b.Space, b.Name, b.Token, b.Unsafe = r.lock.space, r.lock.name, 0, c.IntN(5) == 0
+		b.Space, b.Name, b.Token, b.Unsafe = r.Space, r.Name, 0, c.IntN(5) == 0
 	}
 }
 
 func (c *chance) fitAcquire(b *command.Acquire) {
 	b.Lineage = nil
 	if r := c.request(); r != nil && c.IntN(2) == 0 {
-		b.Lineage = []command.HoldRef{r.ref()}
+		b.Lineage = []command.HoldRef{r.Hold}
 	}
 	if c.IntN(5) > 0 {
 		b.Label = ""

@@ -200,7 +200,7 @@ func TestRareChangesCallTheirBarriers(t *testing.T) {
 	f.do(command.OpAdmit, &command.Admit{Name: "c", Token: 2})
 	f.do(command.OpBounds, &command.Bounds{Fences: 3})
 	f.do(command.OpAdmit, &command.Admit{Name: "e", Token: 1})
-	require.NotContains(t, f.m.fences.byName, "b")
+	require.False(t, f.m.fences.Has("b"))
 
 	var tasks command.SubmitAnswer
 	delayed := command.TaskSpec{OrderKey: "lane", Delay: 60 * second}
@@ -211,7 +211,7 @@ func TestRareChangesCallTheirBarriers(t *testing.T) {
 	for piece := range Pieces(backup) {
 		f.do(command.OpRestore, piece)
 	}
-	require.Contains(t, f.m.fences.byName, "b")
+	require.True(t, f.m.fences.Has("b"))
 }
 
 func TestASlowViewDoesNotGrowByNewRecords(t *testing.T) {

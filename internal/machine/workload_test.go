@@ -92,7 +92,7 @@ func (w *variedWorkload) nextCommand() *command.Cmd {
 	cmd.Body = command.Encode(body)
 	w.maybeBatch(cmd)
 	if s := w.m.sessions.open(cmd.Session); s != nil {
-		w.seqs[s.ID] = max(w.seqs[s.ID], command.Sequences(s.boot)) + 1
+		w.seqs[s.ID] = max(w.seqs[s.ID], command.Sequences(s.Boot)) + 1
 		cmd.Seq = w.seqs[s.ID]
 		cmd.Floor = cmd.Seq - min(cmd.Seq, w.Uint64N(9))
 	}

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
@@ -24,7 +24,7 @@ func (r *request) size() uint64 {
 // refuse answers what is not even let into the line, with a Code other than OK. It
 // makes no record of the name: a name that was only refused must not push another one,
 // which somebody did use, out of the idle.
-func (l *locks) refuse(now uint64, c *command.Acquire) command.Result {
+func (l *Table) refuse(now uint64, c *command.Acquire) command.Result {
 	if c.Space == command.SpaceSemaphore && c.Permits > c.Limit && l.lookup(c.Space, c.Name) == nil {
 		return command.Result{Code: command.TooMany, N: c.Limit}
 	}
@@ -49,7 +49,7 @@ func (l *locks) refuse(now uint64, c *command.Acquire) command.Result {
 }
 
 // refuseAt looks at one of the names that are asked for.
-func (l *locks) refuseAt(now uint64, c *command.Acquire, name string) command.Result {
+func (l *Table) refuseAt(now uint64, c *command.Acquire, name string) command.Result {
 	k := l.of(c.Space).find(name)
 	if k == nil {
 		return command.Result{}
@@ -82,7 +82,7 @@ func (k *lock) takes(c *command.Acquire) bool {
 
 // tie makes a request one of its session's, which ends it with itself (L3). It and untie
 // are the only ones that change a session's requests, so that the sums are right.
-func (l *locks) tie(r *request) {
+func (l *Table) tie(r *request) {
 	if r.session.requests == nil {
 		r.session.requests = map[uint64]*request{}
 	}
@@ -95,7 +95,7 @@ func (l *locks) tie(r *request) {
 }
 
 // untie undoes tie, before anything that the sums count has changed.
-func (l *locks) untie(r *request) {
+func (l *Table) untie(r *request) {
 	delete(r.session.requests, r.seq)
 	if r.seq == r.session.handover.from {
 		r.session.handover.skip(r)
@@ -104,7 +104,7 @@ func (l *locks) untie(r *request) {
 		r.session.handover.stepBack(r)
 	}
 	r.session.bySeq.Remove(r, inSession)
-	delete(l.reserved, r.ref())
+	delete(l.Reserved, r.ref())
 	if !r.held() {
 		r.session.waits--
 	}
@@ -116,8 +116,8 @@ func (l *locks) untie(r *request) {
 func (r *request) names() uint64 { return uint64(max(1, len(r.detail().places))) }
 
 // checkSums verifies what the bounds are held against.
-func (l *locks) checkSums() (requests, bytes uint64) {
-	l.sessions.each(func(s *session) {
+func (l *Table) checkSums() (requests, bytes uint64) {
+	l.sessions.Each(func(s *Requester) {
 		for r := s.bySeq.First; r != nil; r = r.siblings.Next {
 			requests += r.names()
 			bytes += r.size()

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ type timer struct {
 	at    uint64   // cluster time, ns
 	lock  *lock    // of a hold of several, the first
 	hold  *request // nil for a delay
-	place int      // in locks.timers
+	place int      // in Table.timers
 }
 
 // Less orders timers that ring at one instant by what they are for, since the order in
@@ -55,7 +55,7 @@ func (x *timer) seq() uint64 {
 }
 
 // arm sets the one timer of a hold.
-func (l *locks) arm(r *request, at uint64) {
+func (l *Table) arm(r *request, at uint64) {
 	l.changingRequest(r)
 	more := r.fill()
 	l.disarm(more)
@@ -63,14 +63,15 @@ func (l *locks) arm(r *request, at uint64) {
 	l.timers.Push(more.timer)
 }
 
-func (l *locks) disarm(more *details) {
+func (l *Table) disarm(more *details) {
 	if more.timer != nil {
 		l.timers.Remove(more.timer.place)
 		more.timer = nil
 	}
 }
 
-func (l *locks) next() (uint64, bool) {
+// Next returns the cluster time at which something is due.
+func (l *Table) Next() (uint64, bool) {
 	if l.tooManyIdle() {
 		return 0, true
 	}
@@ -80,10 +81,10 @@ func (l *locks) next() (uint64, bool) {
 	return l.timers[0].at, true
 }
 
-// due does what time does to locks and holds. An orphan is freed without a note, whether it was
+// Due does what time does to locks and holds. An orphan is freed without a note, whether it was
 // ending or not: the process that would have to confirm that is gone.
-func (l *locks) due(a *apply) {
-	l.trimIdle(a)
+func (l *Table) Due(a *table.Step) {
+	l.TrimIdle(a)
 	for len(l.timers) > 0 && l.timers[0].at <= a.Clock && a.Spend(table.WorkLockTimers) {
 		switch x := l.timers[0]; {
 		case x.hold == nil: // a lock delay is over, or a part of it
@@ -93,7 +94,7 @@ func (l *locks) due(a *apply) {
 		case x.hold.awaitsHandover() && !x.hold.more.ending && x.hold.unaskedUntil() > a.Clock: // a timer of the process before
 			l.arm(x.hold, x.hold.unaskedUntil())
 		case x.hold.orphaned(): // of a process before, and the present one has not asked for it
-			x.hold.session.changing()
+			x.hold.session.BeforeWrite()
 			delete(x.hold.session.notes, x.hold.seq) // nobody would confirm them
 			l.free(a, x.hold, true)
 		case x.hold.more.ending: // its owner had its time
@@ -105,16 +106,16 @@ func (l *locks) due(a *apply) {
 }
 
 const (
-	// maxNotes is how many requests of one session its owner may have to be told of at one
+	// MaxNotes is how many requests of one session its owner may have to be told of at one
 	// time: they are in the answer to every renewal.
-	maxNotes = 4096
+	MaxNotes = 4096
 	second   = 1_000_000_000
 )
 
 // mark makes a hold end: at the deadline that its session has now, if its owner does not
 // give it back before. Where that has been told of very many already it waits its turn.
-func (l *locks) mark(a *apply, r *request, reason string) {
-	if len(r.session.notes) >= maxNotes {
+func (l *Table) mark(a *table.Step, r *request, reason string) {
+	if len(r.session.notes) >= MaxNotes {
 		l.arm(r, table.Later(a.Clock, second))
 		return
 	}
@@ -127,36 +128,15 @@ func (l *locks) mark(a *apply, r *request, reason string) {
 // take frees a hold without its owner, who may not know yet: a notice of its grant can be
 // on the way for longer than any deadline. So a note stays until it confirms, or it would
 // believe to have what is gone when the grant reaches it at last.
-func (l *locks) take(a *apply, r *request) {
+func (l *Table) take(a *table.Step, r *request) {
 	l.free(a, r, true)
 	r.session.note(r.seq, command.Note{What: command.NoteGone})
 }
 
-// note keeps what the owner of a session must be told until it confirms.
-func (s *session) note(seq uint64, n command.Note) {
-	s.changing()
-	if s.notes == nil {
-		s.notes = map[uint64]command.Note{}
-	}
-	n.Seq = seq
-	s.notes[seq] = n
-}
-
-// noted lists the notes in the one order that all replicas have.
-func (s *session) noted() (all []command.Note) {
-	if len(s.notes) == 0 {
-		return nil // as mostly, and every renewal asks
-	}
-	for _, seq := range table.SortedKeys(s.notes) {
-		all = append(all, s.notes[seq])
-	}
-	return all
-}
-
-// revoke asks for a name back, or takes it. It is refused as a whole where it would give
+// Revoke asks for a name back, or takes it. It is refused as a whole where it would give
 // one session more notes than a renewal can carry. From cluster version 4 on, Unsafe also ends the
 // lock delay of a name without holders, and from version 5 on that of any name.
-func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
+func (l *Table) Revoke(a *table.Step, c *command.Revoke) command.Result {
 	if len(c.Reason) > command.MaxLabel {
 		return table.Invalid("revoke: reason is longer than 1 KiB")
 	}
@@ -185,8 +165,8 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 		if _, noted := s.notes[r.seq]; noted {
 			continue
 		}
-		if more[s.ID]++; len(s.notes)+more[s.ID] > maxNotes {
-			return table.Full(command.NoBound, "holds of one session that are being revoked", maxNotes)
+		if more[s.ID]++; len(s.notes)+more[s.ID] > MaxNotes {
+			return table.Full(command.NoBound, "holds of one session that are being revoked", MaxNotes)
 		}
 	}
 	for _, r := range holds {
@@ -199,7 +179,7 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 }
 
 // demand revokes one hold. One that is ending already is freed earlier by force alone.
-func (l *locks) demand(a *apply, r *request, c *command.Revoke) {
+func (l *Table) demand(a *table.Step, r *request, c *command.Revoke) {
 	l.changingRequest(r)
 	switch {
 	case c.Unsafe:
@@ -219,10 +199,10 @@ func (l *locks) demand(a *apply, r *request, c *command.Revoke) {
 }
 
 // remind tells the owner of a hold that it is wanted back, and marks it as ending then.
-func (l *locks) remind(a *apply, r *request) {
+func (l *Table) remind(a *table.Step, r *request) {
 	at := r.more.wanted
 	if r.orphaned() { // it is free then, so the process before must have stopped
-		at = max(at, r.session.alone)
+		at = max(at, r.session.Alone)
 	}
 	if x := r.more.timer; x == nil || x.at > at { // its longest time may be over sooner
 		l.arm(r, at)
@@ -230,9 +210,9 @@ func (l *locks) remind(a *apply, r *request) {
 	a.Emit(command.Event{Kind: command.EventRevoked, Session: r.session.ID, Seq: r.seq, Body: []byte(r.more.reason)})
 }
 
-// transfer makes a candidate the next leader and ends the hold of the present one. The
+// Transfer makes a candidate the next leader and ends the hold of the present one. The
 // change of place comes first: when the hold ends, the first in line is the one.
-func (l *locks) transfer(a *apply, c *command.Transfer) command.Result {
+func (l *Table) Transfer(a *table.Step, c *command.Transfer) command.Result {
 	l.purge(a, command.SpaceElection, c.Name)
 	k := l.lookup(command.SpaceElection, c.Name)
 	if k == nil {
@@ -255,14 +235,14 @@ func (l *locks) transfer(a *apply, c *command.Transfer) command.Result {
 	if h := k.holder; h != nil && !h.detail().ending {
 		l.mark(a, h, "leadership goes to "+c.Node)
 	}
-	return command.Result{Token: k.last, N: 1, Rev: a.m.LastRev}
+	return command.Result{Token: k.last, N: 1, Rev: a.LastRev}
 }
 
 // A recall asks for a retained lock back (protocol 39). Unlike a revocation it has no deadline, because
 // a caller may be using the lock.
 
 // takeRetainMark removes a request for retention from c, and reports whether it had a valid one.
-func takeRetainMark(a *apply, c *command.Acquire) bool {
+func takeRetainMark(a *table.Step, c *command.Acquire) bool {
 	if a.ClusterVersion < version.Third || c.Space != command.SpaceLock || string(c.Value) != command.ValueRetain {
 		return false
 	}
@@ -271,28 +251,27 @@ func takeRetainMark(a *apply, c *command.Acquire) bool {
 }
 
 // retain marks a new hold as retained, unless half of a limit that it counts against is used.
-func (l *locks) retain(a *apply, r *request) bool {
+func (l *Table) retain(a *table.Step, r *request) bool {
 	bytes := l.bytes + uint64(len(command.ValueRetained))
-	if l.requests+l.delays > l.limit.Requests/2 || bytes > l.limit.RequestBytes/2 ||
-		a.m.storedMemory() > a.m.memoryFor(command.LockShare, command.NoHeadroom)/2 {
+	if l.requests+l.delays > l.limit.Requests/2 || bytes > l.limit.RequestBytes/2 || l.memoryHalfUsed() {
 		return false
 	}
 	r.fill().value, l.bytes = []byte(command.ValueRetained), bytes
 	return true
 }
 
-func (r *request) retained(a *apply) bool {
+func (r *request) retained(a *table.Step) bool {
 	return a.ClusterVersion >= version.Third && r.lock.space == command.SpaceLock && string(r.detail().value) == command.ValueRetained
 }
 
-func (l *locks) endRetention(r *request) {
+func (l *Table) endRetention(r *request) {
 	l.changingRequest(r)
 	l.bytes -= uint64(len(r.more.value))
 	r.more.value = nil
 }
 
 // recallAll recalls the retained locks among the names of c.
-func (l *locks) recallAll(a *apply, c *command.Acquire) {
+func (l *Table) recallAll(a *table.Step, c *command.Acquire) {
 	l.recallOne(a, l.lookup(c.Space, c.Name))
 	for _, name := range c.More {
 		l.recallOne(a, l.lookup(c.Space, name))
@@ -302,14 +281,14 @@ func (l *locks) recallAll(a *apply, c *command.Acquire) {
 // recallOne tells the owner of a retained lock that it is wanted, by an event and in the answers to its
 // renewals. The hold is an ordinary one from then on. A session without room for the note gets the
 // event again with each further request.
-func (l *locks) recallOne(a *apply, k *lock) {
+func (l *Table) recallOne(a *table.Step, k *lock) {
 	if k == nil || k.holder == nil || !k.holder.retained(a) || k.holder.session.Ended {
 		return
 	}
 	r, s := k.holder, k.holder.session
 	a.Emit(command.Event{Kind: command.EventRecalled, Session: s.ID, Seq: r.seq})
 	if _, noted := s.notes[r.seq]; !noted && !r.orphaned() {
-		if len(s.notes) >= maxNotes {
+		if len(s.notes) >= MaxNotes {
 			return
 		}
 		s.note(r.seq, command.Note{What: command.NoteRecalled})

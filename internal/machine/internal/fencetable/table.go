@@ -1,4 +1,4 @@
-package machine
+package fencetable
 
 import (
 	"fmt"
@@ -13,24 +13,15 @@ import (
 // fenceResources is part of a hashed answer.
 const fenceResources = "resources at fences, which are never forgotten"
 
-// lines are where a session stands: at locks and elections, or at fences.
-type lines interface {
-	acquire(*apply, *session, *command.Acquire) command.Result
-	cancel(*apply, *session, *command.CancelWait) command.Result
-	release(*apply, *session, *command.Release) command.Result
-	queryWait(*command.Query) command.Result
+// Sessions is what the fence table needs of the session table.
+type Sessions interface {
+	// Open returns a session that is open, or nil.
+	Open(id command.SessionID) *table.Session
+	// Known returns a session that is open, or has ended and is being cleaned up, or nil.
+	Known(id command.SessionID) *table.Session
 }
 
-// lines returns where the names of a space are. So whoever asks what became of a wait,
-// cancels or releases it need not know of which kind it is.
-func (m *Machine) lines(space command.Space) lines {
-	if space == command.SpaceFence {
-		return &m.fences
-	}
-	return &m.locks
-}
-
-// fences remember the largest token for resources that cannot. A record stays until a
+// Table has the fences. They remember the largest token for resources that cannot. A record stays until a
 // Delete: without it the fence would let in every token that it has refused so far.
 //
 // To show a token and then to write are two steps, and between them the writer may be paused:
@@ -44,15 +35,14 @@ func (m *Machine) lines(space command.Space) lines {
 // A run has a place at the fence from when its token is shown until what it does is over,
 // and one under a larger token waits until those under smaller ones have ended. Runs under
 // one token go beside each other: they are of one holder, or of readers.
-type fences struct {
-	timeless
-	byName map[string]*fence
-	runs   map[command.SessionID]map[uint64]*run // and waits, by the sequence of their Acquire
-	inLine uint64                                // how many these are
-	locks  *locks
-	limit  *command.Bounds
+type Table struct {
+	byName   map[string]*fence
+	runs     map[command.SessionID]map[uint64]*run // and waits, by the sequence of their Acquire
+	inLine   uint64                                // how many these are
+	sessions Sessions
+	limit    *command.Bounds
 
-	deleted  table.List[fence] // the earliest first; see delete
+	deleted  table.List[fence] // the earliest first; see Delete
 	nDeleted uint64
 
 	saved table.MapBarrier
@@ -79,18 +69,24 @@ type run struct {
 // begun reports whether the run goes on, and is no wait any more.
 func (r *run) begun() bool { return r.token == r.fence.line[0].token }
 
-func newFences() fences {
-	return fences{byName: map[string]*fence{}, runs: map[command.SessionID]map[uint64]*run{}}
+// New returns an empty table, which needs [Table.Attach].
+func New() *Table {
+	return &Table{byName: map[string]*fence{}, runs: map[command.SessionID]map[uint64]*run{}}
 }
 
-func (t *fences) add(f *fence) *fence {
+// Attach gives the table the hard limits and the sessions of its machine.
+func (t *Table) Attach(bounds *command.Bounds, sessions Sessions) {
+	t.limit, t.sessions = bounds, sessions
+}
+
+func (t *Table) add(f *fence) *fence {
 	t.byName[f.name] = f
 	t.nameBytes += uint64(len(f.name))
 	return f
 }
 
 // raise shows a token to a fence. Without a fence the Result says why it was refused.
-func (t *fences) raise(name string, token command.Token) (*fence, command.Result) {
+func (t *Table) raise(name string, token command.Token) (*fence, command.Result) {
 	if why := command.NameProblem(name); why != "" {
 		return nil, table.Invalid("fence: " + why)
 	}
@@ -113,8 +109,8 @@ func (t *fences) raise(name string, token command.Token) (*fence, command.Result
 	return f, command.Result{}
 }
 
-// admit shows a token without a run, for a resource that looks at tokens itself.
-func (t *fences) admit(c *command.Admit) command.Result {
+// Admit shows a token without a run, for a resource that looks at tokens itself.
+func (t *Table) Admit(c *command.Admit) command.Result {
 	f, r := t.raise(c.Name, c.Token)
 	if f != nil && len(f.line) > 0 && f.line[0].token < c.Token {
 		return command.Result{Code: command.Locked}
@@ -122,16 +118,13 @@ func (t *fences) admit(c *command.Admit) command.Result {
 	return r
 }
 
-// acquire lets a run begin, or wait until those under smaller tokens are over.
+// Acquire lets a run begin, or wait until those under smaller tokens are over.
 //
 // The token counts as seen from then on, also while the run waits: the holder before must
 // not begin anything more, or the wait would never end.
-func (t *fences) acquire(a *apply, s *session, c *command.Acquire) command.Result {
-	if s.seal != "" { // the next process would not know of the run, and nobody would end it
-		return table.Invalid("fence: a session that can be resumed runs at none")
-	}
-	if f := t.byName[c.Name]; f != nil && uint64(len(f.line)) >= t.locks.limit.Waiters {
-		return table.Full(command.BoundWaiters, "runs at one fence", t.locks.limit.Waiters)
+func (t *Table) Acquire(a *table.Step, s command.SessionID, c *command.Acquire) command.Result {
+	if f := t.byName[c.Name]; f != nil && uint64(len(f.line)) >= t.limit.Waiters {
+		return table.Full(command.BoundWaiters, "runs at one fence", t.limit.Waiters)
 	}
 	if t.inLine >= t.limit.Runs {
 		return table.Full(command.BoundRuns, "runs at fences", t.limit.Runs)
@@ -140,7 +133,7 @@ func (t *fences) acquire(a *apply, s *session, c *command.Acquire) command.Resul
 	if f == nil {
 		return refused
 	}
-	r := &run{f, command.HoldRef{Session: s.ID, Seq: a.Seq}, f.highest}
+	r := &run{f, command.HoldRef{Session: s, Seq: a.Seq}, f.highest}
 	t.join(r)
 	if r.begun() {
 		return command.Result{Token: r.token}
@@ -148,7 +141,7 @@ func (t *fences) acquire(a *apply, s *session, c *command.Acquire) command.Resul
 	return command.Result{Code: command.Queued, N: uint64(len(f.line)) - 1}
 }
 
-func (t *fences) join(r *run) {
+func (t *Table) join(r *run) {
 	r.fence.line = append(r.fence.line, r)
 	if t.runs[r.ref.Session] == nil {
 		t.runs[r.ref.Session] = map[uint64]*run{}
@@ -158,7 +151,7 @@ func (t *fences) join(r *run) {
 }
 
 // leave takes a run or a wait out of its line and lets those begin that waited for it alone.
-func (t *fences) leave(a *apply, r *run) {
+func (t *Table) leave(a *table.Step, r *run) {
 	t.saved.BeforeWrite(r.fence.name)
 	f, first := r.fence, r.fence.line[0].token
 	at := slices.Index(f.line, r)
@@ -175,42 +168,41 @@ func (t *fences) leave(a *apply, r *run) {
 		if !next.begun() {
 			break
 		}
-		s := a.m.sessions.open(next.ref.Session)
+		s := t.sessions.Open(next.ref.Session)
 		if s == nil { // it has ended, and its cleanup will remove the run
 			continue
 		}
-		s.changing()
-		s.grants++
+		s.BeforeWrite()
+		s.Grants++
 		a.Emit(command.Event{Kind: command.EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
 	}
 }
 
 // find returns the run or wait that an Acquire of a session became.
-func (t *fences) find(s command.SessionID, seq uint64, name string) *run {
+func (t *Table) find(s command.SessionID, seq uint64, name string) *run {
 	if r := t.runs[s][seq]; r != nil && r.fence.name == name {
 		return r
 	}
 	return nil
 }
 
-// cancel leaves what was never let in to the locks: copies of it find themselves cancelled.
-func (t *fences) cancel(a *apply, s *session, c *command.CancelWait) command.Result {
-	r := t.find(s.ID, c.Target, c.Name)
+// Cancel ends a wait or a run. It answers NotFound if the target is neither.
+func (t *Table) Cancel(a *table.Step, s command.SessionID, c *command.CancelWait) command.Result {
+	r := t.find(s, c.Target, c.Name)
 	if r == nil {
-		return t.locks.cancel(a, s, c)
+		return command.Result{Code: command.NotFound}
 	}
 	begun := r.begun()
 	t.leave(a, r)
 	if begun {
 		return command.Result{Token: r.token}
 	}
-	s.window.replace(c.Target, command.Result{Code: command.Cancelled})
 	return command.Result{Code: command.Cancelled}
 }
 
-// release ends a run. A wait for one is NotFound here, as at a lock: CancelWait ends that.
-func (t *fences) release(a *apply, s *session, c *command.Release) command.Result {
-	r := t.find(s.ID, c.Target, c.Name)
+// Release ends a run. A wait for one is NotFound here, as at a lock: CancelWait ends that.
+func (t *Table) Release(a *table.Step, s command.SessionID, c *command.Release) command.Result {
+	r := t.find(s, c.Target, c.Name)
 	switch {
 	case r == nil || !r.begun():
 		return command.Result{Code: command.NotFound}
@@ -221,21 +213,21 @@ func (t *fences) release(a *apply, s *session, c *command.Release) command.Resul
 	return command.Result{Token: r.token}
 }
 
-// queryWait says what became of an Acquire at a fence, as that of locks does.
-func (t *fences) queryWait(q *command.Query) command.Result {
+// QueryWait says what became of an open session's Acquire at a fence.
+func (t *Table) QueryWait(q *command.Query) command.Result {
 	r := t.find(q.Session, q.Seq, q.Name)
 	switch {
-	case r == nil || t.locks.sessions.open(q.Session) == nil:
-		return t.locks.queryWait(q)
+	case r == nil:
+		return command.Result{Code: command.NotFound}
 	case r.begun():
 		return command.Result{Token: r.token}
 	}
 	return command.Result{Code: command.Queued, N: uint64(slices.Index(r.fence.line, r))}
 }
 
-// ended takes the waits of a session out first, so that none of them begins when its
+// SessionEnded takes the waits of a session out first, so that none of them begins when its
 // runs are over.
-func (t *fences) ended(a *apply, id command.SessionID, _ bool) {
+func (t *Table) SessionEnded(a *table.Step, id command.SessionID) {
 	for _, begun := range []bool{false, true} {
 		for _, seq := range table.SortedKeys(t.runs[id]) {
 			if r := t.runs[id][seq]; r.begun() == begun {
@@ -245,9 +237,18 @@ func (t *fences) ended(a *apply, id command.SessionID, _ bool) {
 	}
 }
 
-// check verifies that each line is in the order of its tokens and belongs to sessions
+// Runs returns the sequences of a session's runs and waits, in order.
+func (t *Table) Runs(id command.SessionID) []uint64 { return table.SortedKeys(t.runs[id]) }
+
+// CountRuns counts the runs and waits of a session.
+func (t *Table) CountRuns(id command.SessionID) int { return len(t.runs[id]) }
+
+// Drop removes one of the [Table.Runs] of a session that has ended.
+func (t *Table) Drop(a *table.Step, id command.SessionID, seq uint64) { t.leave(a, t.runs[id][seq]) }
+
+// Check verifies that each line is in the order of its tokens and belongs to sessions
 // that are open or being cleaned up.
-func (t *fences) check() error {
+func (t *Table) Check() error {
 	var inLine, runs uint64
 	for _, name := range table.SortedKeys(t.byName) {
 		f := t.byName[name]
@@ -256,7 +257,7 @@ func (t *fences) check() error {
 			if r.token < last || r.token > f.highest || t.find(r.ref.Session, r.ref.Seq, name) != r {
 				return fmt.Errorf("fences: the line of %q is out of order", name)
 			}
-			if t.locks.sessions.known(r.ref.Session) == nil {
+			if t.sessions.Known(r.ref.Session) == nil {
 				return fmt.Errorf("L3: a session that is not open runs at the fence %q", name)
 			}
 			last = r.token
@@ -276,7 +277,7 @@ func (t *fences) check() error {
 }
 
 // Fields codes the fences by name, each with its line.
-func (t *fences) Fields(k *codec.Coder) {
+func (t *Table) Fields(k *codec.Coder) {
 	n := k.Count(len(t.byName))
 	if !k.Reading {
 		im := table.FreezeMap(k, &t.saved, t.byName, func(k *codec.Coder, _ string, f *fence) any {
@@ -305,7 +306,7 @@ func (t *fences) Fields(k *codec.Coder) {
 
 // fenceFields codes a fence and its line, in order. The runs of each session follow from the lines, so
 // they are filed by join and not written.
-func (t *fences) fenceFields(k *codec.Coder, f *fence) {
+func (t *Table) fenceFields(k *codec.Coder, f *fence) {
 	k.String(&f.name)
 	k.Uint64((*uint64)(&f.highest))
 	n := k.Count(len(f.line))
@@ -324,5 +325,22 @@ func (t *fences) fenceFields(k *codec.Coder, f *fence) {
 			return
 		}
 		t.join(r)
+	}
+}
+
+// Recall keeps the larger token of each resource.
+func (t *Table) Recall(old *Table) {
+	for _, name := range old.deletedNames() {
+		t.saved.BeforeWrite(name)
+		if t.byName[name] == nil {
+			t.markDeleted(t.add(&fence{name: name}))
+		}
+	}
+	for name, f := range old.byName {
+		t.saved.BeforeWrite(name)
+		if t.byName[name] == nil {
+			t.add(&fence{name: name})
+		}
+		t.byName[name].highest = max(t.byName[name].highest, f.highest)
 	}
 }

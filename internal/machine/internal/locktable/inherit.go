@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"slices"
@@ -9,31 +9,31 @@ import (
 
 // asked returns what Acquire seq became, if it still holds or waits and is one of the
 // process that has the session now: that before has lost all it had.
-func (s *session) asked(seq uint64) *request {
-	if command.BootOf(seq) != s.boot {
+func (s *Requester) asked(seq uint64) *request {
+	if command.BootOf(seq) != s.Boot {
 		return nil
 	}
 	return s.requests[seq]
 }
 
-// inherit hands the holds of a session to its next process, each with its next token: it
+// SessionResumed hands the holds of a session to its next process, each with its next token: it
 // is a change of holder. They keep the names that the process before gave them. That is
 // how they are told from what this one has asked for.
 //
 // What it does not ask for within a TTL, from when it may, is free: it may not know of
 // it, and would keep it for as long as it lives.
-func (l *locks) inherit(a *apply, s *session) {
-	l.sessions.stopHandover(s)
+func (l *Table) SessionResumed(a *table.Step, s *Requester) {
+	l.StopHandover(s)
 	l.abandon(a, s)
 	if s.bySeq.First == nil {
 		return
 	}
-	s.handover.from, s.handover.until = s.bySeq.First.seq, table.Later(max(s.alone, a.Clock), s.TTL)
+	s.handover.from, s.handover.until = s.bySeq.First.seq, table.Later(max(s.Alone, a.Clock), s.TTL)
 	l.continueHandover(a, s)
 }
 
 // inheritHold hands one hold to the next process.
-func (l *locks) inheritHold(a *apply, r *request) {
+func (l *Table) inheritHold(a *table.Step, r *request) {
 	l.changingRequest(r)
 	more := r.fill()
 	more.under = nil // what was asked for in its context was asked for by nobody who is left
@@ -49,7 +49,7 @@ func (l *locks) inheritHold(a *apply, r *request) {
 		p.token, p.since = k.draw(a), a.Wall
 		k.unseat(p)
 		k.seat(p) // behind those with lower tokens
-		k.observed(a)
+		l.observed(a, k)
 	}
 }
 
@@ -58,19 +58,19 @@ func (l *locks) inheritHold(a *apply, r *request) {
 func (r *request) unaskedUntil() uint64 {
 	s := r.session
 	if wanted := r.detail().wanted; wanted != 0 {
-		return min(s.handover.until, max(s.alone, wanted))
+		return min(s.handover.until, max(s.Alone, wanted))
 	}
 	return s.handover.until
 }
 
 // orphaned reports whether a hold is still that of a process before.
-func (r *request) orphaned() bool { return command.BootOf(r.seq) != r.session.boot }
+func (r *request) orphaned() bool { return command.BootOf(r.seq) != r.session.Boot }
 
 // inherited returns the hold that s has since before it was resumed and that c asks for
 // in the same way, unless it was asked for since: then, as ever, who asks again stands in
 // line behind himself. One that is ending is nobody's any more.
-func (l *locks) inherited(s *session, c *command.Acquire) *request {
-	if s.boot == 0 {
+func (l *Table) inherited(s *Requester, c *command.Acquire) *request {
+	if s.Boot == 0 {
 		return nil
 	}
 	k := l.lookup(c.Space, c.Name)
@@ -100,7 +100,7 @@ func (r *request) answers(c *command.Acquire) bool {
 
 // reclaim answers an Acquire with a hold that the session has already, which goes by the
 // name of this Acquire from now on.
-func (l *locks) reclaim(a *apply, r *request, c *command.Acquire) command.Result {
+func (l *Table) reclaim(a *table.Step, r *request, c *command.Acquire) command.Result {
 	more := r.detail()
 	was := uint64(len(more.label) + len(more.value))
 	will := uint64(len(c.Label) + len(c.Value))
@@ -126,6 +126,6 @@ func (l *locks) reclaim(a *apply, r *request, c *command.Acquire) command.Result
 	if more.wanted != 0 { // the process before was asked, and this one has to know
 		l.remind(a, r)
 	}
-	r.lock.observed(a)
+	l.observed(a, r.lock)
 	return r.taken()
 }

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
@@ -7,8 +7,8 @@ import (
 
 func inSession(r *request) *table.Links[request] { return &r.siblings }
 
-// enlist puts a request in its place in session.bySeq, which is at or near the end.
-func (s *session) enlist(r *request) {
+// enlist puts a request in its place in Requester.bySeq, which is at or near the end.
+func (s *Requester) enlist(r *request) {
 	var next *request
 	for o := s.bySeq.Last; o != nil && o.seq > r.seq; o = o.siblings.Prev {
 		next = o
@@ -26,7 +26,7 @@ func (s *session) enlist(r *request) {
 }
 
 // drop removes a hold or a wait that is void.
-func (l *locks) drop(a *apply, r *request) {
+func (l *Table) drop(a *table.Step, r *request) {
 	if r.held() {
 		l.free(a, r, r.session.Crashed)
 		return
@@ -35,12 +35,26 @@ func (l *locks) drop(a *apply, r *request) {
 	l.settle(a, r)
 }
 
+// CleanUp removes the holds and waits of an ended session for as long as more allows another one. It
+// reports whether none is left.
+func (l *Table) CleanUp(a *table.Step, s *Requester, more func() bool) (finished bool) {
+	for s.bySeq.First != nil {
+		if !more() {
+			return false
+		}
+		told := len(a.Out.Events)
+		l.drop(a, s.bySeq.First)
+		a.Spent[table.WorkCleanup] += len(a.Out.Events) - told // one release may admit many readers
+	}
+	return true
+}
+
 // purgeDepth is how many holders, and how many waiters, purge looks at.
 const purgeDepth = 64
 
 // purge removes the void holds and waits of a name, ahead of their cleanup.
-func (l *locks) purge(a *apply, space command.Space, name string) {
-	if len(l.sessions.remains.turns)+len(l.sessions.resumed) == 0 {
+func (l *Table) purge(a *table.Step, space command.Space, name string) {
+	if len(l.resumed) == 0 && !l.sessions.CleaningUp() {
 		return
 	}
 	k := l.lookup(space, name)
@@ -63,8 +77,8 @@ func (l *locks) purge(a *apply, space command.Space, name string) {
 	}
 }
 
-// purgeContended purges the names with the longest queues.
-func (l *locks) purgeContended(a *apply) {
+// PurgeContended purges the names with the longest queues.
+func (l *Table) PurgeContended(a *table.Step) {
 	for i := range l.names {
 		for _, k := range l.names[i].ranked.Smallest(a.Allowed/8 + 1) {
 			if k.use.line == 0 {
@@ -78,8 +92,8 @@ func (l *locks) purgeContended(a *apply) {
 	}
 }
 
-// trimIdle forgets idle names beyond the limit: after it was lowered, or behind resized semaphores.
-func (l *locks) trimIdle(a *apply) {
+// TrimIdle forgets idle names beyond the limit: after it was lowered, or behind resized semaphores.
+func (l *Table) TrimIdle(a *table.Step) {
 	for i := range l.names {
 		for n := &l.names[i]; l.evictable(n) > l.limit.Idle && a.Spend(table.WorkEvict); {
 			l.evictOldest(n)
@@ -87,6 +101,6 @@ func (l *locks) trimIdle(a *apply) {
 	}
 }
 
-func (l *locks) tooManyIdle() bool {
+func (l *Table) tooManyIdle() bool {
 	return max(l.names[0].idle.n, l.names[1].idle.n, l.evictable(&l.names[2])) > l.limit.Idle
 }

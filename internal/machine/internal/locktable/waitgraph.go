@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"cmp"
@@ -27,7 +27,7 @@ import (
 // deadlock returns the cycle that the wait r has closed, or nil. It gives up after
 // Bounds.Edges steps and lets the wait in: a deadlock among so many is left to the
 // deadlines of the callers, because every replica stands still while one searches.
-func (l *locks) deadlock(r *request) *command.Cycle {
+func (l *Table) deadlock(r *request) *command.Cycle {
 	if len(r.detail().lineage) == 0 {
 		return nil
 	}
@@ -177,12 +177,12 @@ func step(w, other *request) command.Edge {
 
 // known leaves out of a lineage what is not held. It could be held later: a snapshot of then would
 // have the wait under that hold, and the replica that applied the log would not (R1).
-func (l *locks) known(lineage []command.HoldRef) []command.HoldRef {
+func (l *Table) known(lineage []command.HoldRef) []command.HoldRef {
 	return slices.DeleteFunc(lineage, func(ref command.HoldRef) bool { return l.hold(ref) == nil })
 }
 
 // hang enters a wait under those holds of its lineage that are still held.
-func (l *locks) hang(r *request) {
+func (l *Table) hang(r *request) {
 	for _, ref := range r.detail().lineage {
 		h := l.hold(ref)
 		if h == nil {
@@ -196,7 +196,7 @@ func (l *locks) hang(r *request) {
 }
 
 // unhang undoes hang when the wait ends.
-func (l *locks) unhang(r *request) {
+func (l *Table) unhang(r *request) {
 	for _, ref := range r.detail().lineage {
 		h := l.hold(ref)
 		if h == nil {
@@ -209,8 +209,8 @@ func (l *locks) unhang(r *request) {
 }
 
 // hold resolves the name of a hold, checked against who holds now.
-func (l *locks) hold(ref command.HoldRef) *request {
-	s := l.sessions.open(ref.Session)
+func (l *Table) hold(ref command.HoldRef) *request {
+	s := l.sessions.Open(ref.Session)
 	if s == nil || s.asked(ref.Seq) == nil || !s.asked(ref.Seq).held() {
 		return nil
 	}

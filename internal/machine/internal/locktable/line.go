@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"cmp"
@@ -147,43 +147,44 @@ func (r *request) ready() bool {
 // would wait in no line for ever.
 //
 // asking is the request that has the answer of this command for its news, if any.
-func (k *lock) grant(a *apply, asking *request) {
+func (l *Table) grant(a *table.Step, k *lock, asking *request) {
 	var free numbering
 	for k.first != nil {
 		r := k.first.whole()
 		if r.void() && r.detail().places == nil { // one for several locks is left to the cleanup
-			a.m.locks.withdraw(r)
+			l.withdraw(r)
 			continue
 		}
 		if !r.ready() {
 			return
 		}
-		a.m.locks.changingRequest(r)
+		l.changingRequest(r)
 		if k.space == command.SpaceSemaphore {
 			free.choose(k, r.more.slots)
 		}
 		for p := range r.places() {
-			p.lock.admit(a, p, r != asking)
+			l.admit(a, p, r != asking)
 		}
-		a.m.locks.begin(a, r)
+		l.begin(a, r)
 		if r != asking {
 			res := r.taken()
-			r.session.changing()
-			r.session.grants++
+			r.session.BeforeWrite()
+			r.session.Grants++
 			a.Emit(command.Event{Kind: command.EventGranted, Session: r.session.ID, Seq: r.seq, Token: r.token, Name: r.lock.name, Body: res.Body})
 		}
-		k.observed(a)
+		l.observed(a, k)
 	}
 }
 
 // admit makes a hold of a wait. Readers who are together have one token, which is that of
 // their generation; everybody else takes the next one. A writer after them has a larger
 // one than each of them, which is all that a fence asks for.
-func (k *lock) admit(a *apply, r *request, waited bool) {
+func (l *Table) admit(a *table.Step, r *request, waited bool) {
+	k := r.lock
 	k.leave(r)
 	if waited {
-		a.m.locks.used(k).waited(a, r)
-		a.m.locks.rank(k)
+		l.used(k).waited(a, r)
+		l.rank(k)
 	}
 	if k.use != nil {
 		k.use.occupied(a, k)
@@ -197,13 +198,13 @@ func (k *lock) admit(a *apply, r *request, waited bool) {
 
 // draw gives the lock its next token: consecutive within an incarnation, and above all of
 // the incarnations before (L2).
-func (k *lock) draw(a *apply) command.Token {
-	k.last = command.Token(a.m.NextAfter(uint64(k.last)))
+func (k *lock) draw(a *table.Step) command.Token {
+	k.last = command.Token(a.NextAfter(uint64(k.last)))
 	return k.last
 }
 
 // begin does what is done once for a hold, however many locks it has.
-func (l *locks) begin(a *apply, r *request) {
+func (l *Table) begin(a *table.Step, r *request) {
 	r.session.waits--
 	if r.more == nil {
 		return
@@ -221,7 +222,7 @@ func (l *locks) begin(a *apply, r *request) {
 
 // observed tells those who watch an election how it stands. Locks and semaphores change
 // too often for that.
-func (k *lock) observed(a *apply) command.Rev {
+func (l *Table) observed(a *table.Step, k *lock) command.Rev {
 	if k.space != command.SpaceElection {
 		return 0
 	}
@@ -229,7 +230,10 @@ func (k *lock) observed(a *apply) command.Rev {
 	if r := k.holder; r != nil {
 		info.Node, info.Value = r.session.OpenedBy.Node, r.detail().value
 	}
-	return a.change(command.Event{Kind: command.EventLeader, Name: k.name, Token: k.last, Last: true, Body: command.Encode(&info)})
+	e := command.Event{Kind: command.EventLeader, Name: k.name, Token: k.last, Last: true, Body: command.Encode(&info)}
+	e.Rev = a.Publish(e)
+	l.keep(e)
+	return e.Rev
 }
 
 // Permits of a semaphore have numbers. With three of them:
@@ -282,10 +286,10 @@ func (n *numbering) choose(k *lock, slots []uint64) {
 	}
 }
 
-// resize changes how many permits a semaphore has. Waits for more than that would stop
+// Resize changes how many permits a semaphore has. Waits for more than that would stop
 // the line for ever, so they are turned away. What is held stays held: where that is more
 // than there are now, nobody is granted until enough were given back.
-func (l *locks) resize(a *apply, c *command.Resize) command.Result {
+func (l *Table) Resize(a *table.Step, c *command.Resize) command.Result {
 	if why := command.NameProblem(c.Name); why != "" {
 		return table.Invalid("resize: " + why)
 	}
@@ -309,7 +313,7 @@ func (l *locks) resize(a *apply, c *command.Resize) command.Result {
 }
 
 // setPermits sets the size of a semaphore that inUse has returned, and rests it.
-func (l *locks) setPermits(a *apply, k *lock, permits uint64) {
+func (l *Table) setPermits(a *table.Step, k *lock, permits uint64) {
 	k.permits = uint16(permits)
 	for r := k.first; r != nil; {
 		// Read first, because withdraw cuts it.
@@ -323,6 +327,6 @@ func (l *locks) setPermits(a *apply, k *lock, permits uint64) {
 		}
 		r = next
 	}
-	k.grant(a, nil)
+	l.grant(a, k, nil)
 	l.rest(k)
 }

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"slices"
@@ -60,7 +60,7 @@ func (u *usage) remember(n uint16) {
 }
 
 // used returns the sums for writing. Most names have none: they were taken once.
-func (l *locks) used(k *lock) *usage {
+func (l *Table) used(k *lock) *usage {
 	l.changing(k)
 	if k.use == nil {
 		k.use = &usage{}
@@ -71,7 +71,7 @@ func (l *locks) used(k *lock) *usage {
 
 // rank brings a name to its place among the others once its line is longer or shorter than
 // before. Whoever finds a free lock stands in line for a moment only and costs nothing here.
-func (l *locks) rank(k *lock) {
+func (l *Table) rank(k *lock) {
 	if k.use != nil || k.waiting > 0 {
 		l.used(k).line = k.waiting
 		l.of(k.space).ranked.Fix(k.use.rank)
@@ -90,13 +90,13 @@ func (k *lock) Less(o *lock) bool {
 
 func (k *lock) SetIndex(i int) { k.use.rank = i }
 
-func (u *usage) waited(a *apply, r *request) {
+func (u *usage) waited(a *table.Step, r *request) {
 	u.Waits++
 	u.Waited += a.Clock - r.from
 }
 
 // ended sums up a hold that its lock has let go.
-func (u *usage) ended(a *apply, r *request, lost bool) {
+func (u *usage) ended(a *table.Step, r *request, lost bool) {
 	u.Holds++
 	u.Held += a.Clock - r.from
 	if lost {
@@ -108,7 +108,7 @@ func (u *usage) ended(a *apply, r *request, lost bool) {
 }
 
 // occupied ends a time without a holder.
-func (u *usage) occupied(a *apply, k *lock) {
+func (u *usage) occupied(a *table.Step, k *lock) {
 	if k.holder == nil && u.vacant != 0 {
 		u.Vacant += a.Clock - u.vacant
 		u.vacant = 0

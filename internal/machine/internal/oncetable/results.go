@@ -1,4 +1,4 @@
-package machine
+package oncetable
 
 import (
 	"crypto/sha256"
@@ -11,19 +11,19 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// onceKeys are the results of the calls that were named, in the order in which they
+// Results are the results of the calls that were named, in the order in which they
 // were made. A result is kept for onceKept of real time. Where there are more than the bounds
-// allow, the oldest go earlier. But none goes within onceLeast of cluster time, so neither
+// allow, the oldest go earlier. But none goes within MinAge of cluster time, so neither
 // load nor an outage nor a wrong wall clock lets the prompt repeat of a call happen twice:
 // a new call is refused instead.
-type onceKeys struct {
+type Results struct {
 	byKey map[string]*onceResult // the newest of each key; older ones in line are void
 	line  []*onceResult          // the oldest first
 	bytes uint64
 	limit *command.Bounds
 	views table.SliceBarrier // of line
 
-	elastic bool // results within onceLeast are limited only by their bytes
+	elastic bool // results within MinAge are limited only by their bytes
 
 	subjects map[string]*subject // that have results and are not deleted
 	voids    uint64              // deletions of subjects; not part of the state
@@ -32,12 +32,26 @@ type onceKeys struct {
 // In ns. A program that repeats a call after a crash does so within minutes;
 // what is not repeated within an hour was given up.
 const (
-	onceKept  = uint64(3600e9)
-	onceLeast = uint64(60e9)
+	onceKept = uint64(3600e9)
+	MinAge   = uint64(60e9) // before which no result is dropped
 )
 
-func newOnceKeys() onceKeys {
-	return onceKeys{byKey: map[string]*onceResult{}, subjects: map[string]*subject{}}
+func newResults() Results {
+	return Results{byKey: map[string]*onceResult{}, subjects: map[string]*subject{}}
+}
+
+// Len counts the results that are kept, including void ones.
+func (t *Results) Len() int { return len(t.line) }
+
+// Bytes is about what the results take.
+func (t *Results) Bytes() uint64 { return t.bytes }
+
+// Stored returns the newest result of a key, even if it is void, or nil. It is for tests.
+func (t *Results) Stored(key string) *command.Result {
+	if r := t.byKey[key]; r != nil {
+		return &r.result
+	}
+	return nil
 }
 
 // onceResult is what the first call of a key was answered with.
@@ -62,7 +76,7 @@ func (r *onceResult) size() uint64 {
 
 // named carries a command out under its OnceKey. Only success takes the key: after a
 // refusal nothing has happened, and the same call may be made again.
-func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result) command.Result {
+func (t *Results) named(a *table.Step, c *command.Cmd, execute func() command.Result) command.Result {
 	if c.Once.Key == "" {
 		return execute()
 	}
@@ -71,7 +85,7 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	}
 	t.trim(a, onceKept, 0) // before the look: a result that is too old is not to be found
 	if r := t.byKey[c.Once.Key]; r != nil && r.older(a, onceKept) {
-		t.trim(&apply{m: a.m, Step: table.Step{Shared: a.Shared, Clock: a.Clock}}, onceKept, 0) // the budget ended before it
+		t.trim(&table.Step{Shared: a.Shared, Clock: a.Clock}, onceKept, 0) // the budget ended before it
 	}
 	digest := digestOf(c, a.ClusterVersion)
 	if r := t.byKey[c.Once.Key]; r.replayable() {
@@ -111,9 +125,9 @@ func digestOf(c *command.Cmd, clusterVersion uint8) []byte {
 	return sum[:]
 }
 
-// trim forgets the oldest that are at least so old in real time and past onceLeast: all of them if more is 0, else as
+// trim forgets the oldest that are at least so old in real time and past MinAge: all of them if more is 0, else as
 // many as make room for that many more. Beyond the entry's budget it forgets two, so the table still shrinks.
-func (t *onceKeys) trim(a *apply, age uint64, more int) {
+func (t *Results) trim(a *table.Step, age uint64, more int) {
 	n := 0
 	for _, r := range t.line {
 		room := uint64(len(t.line)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceMemory()
@@ -133,21 +147,21 @@ func (t *onceKeys) trim(a *apply, age uint64, more int) {
 	t.line = t.line[n:]
 }
 
-// older reports whether the result is past onceLeast, and at least so old in real time.
-func (r *onceResult) older(a *apply, age uint64) bool {
-	return a.Clock-r.clock >= onceLeast && a.Now()-min(a.Now(), r.real) >= age
+// older reports whether the result is past MinAge, and at least so old in real time.
+func (r *onceResult) older(a *table.Step, age uint64) bool {
+	return a.Clock-r.clock >= MinAge && a.Now()-min(a.Now(), r.real) >= age
 }
 
 // keep enters a result. Results come in the order of the cluster clock, so the line is
 // sorted by age without a search.
-func (t *onceKeys) keep(r *onceResult) {
+func (t *Results) keep(r *onceResult) {
 	t.byKey[r.Key] = r
 	t.line = append(t.line, r)
 	t.bytes += r.size()
 }
 
 // check verifies that each result is in the line once, in the order of time.
-func (t *onceKeys) check(clock uint64) error {
+func (t *Results) check(clock uint64) error {
 	var bytes, last uint64
 	replaced := 0
 	for _, r := range t.line {
@@ -166,7 +180,8 @@ func (t *onceKeys) check(clock uint64) error {
 	return nil
 }
 
-func (t *onceKeys) Fields(k *codec.Coder) {
+// Fields codes the results, the oldest first.
+func (t *Results) Fields(k *codec.Coder) {
 	n := k.Count(len(t.line))
 	if line, voids := t.line, t.voids; !k.Reading {
 		t.views.Freeze(k)

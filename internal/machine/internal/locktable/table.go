@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"iter"
@@ -21,22 +21,47 @@ import (
 // What is refused is refused before anything is changed, and a name is not even remembered for
 // it. What ends is never refused for want of room.
 
-// locks has the locks and, in spaces of their own, the elections and the semaphores. An
+// Table has the locks and, in spaces of their own, the elections and the semaphores. An
 // election is a lock whose holder announces a value and whose changes can be observed;
 // a semaphore is one that several may hold, up to a number.
-type locks struct {
+type Table struct {
 	names    [3]names           // by Space
 	timers   table.Heap[*timer] // what time does to locks and holds
-	sessions *sessions
-	limit    *command.Bounds
-	version  *uint8       // of the cluster
-	reserved reservations // capacity of the key store that holds have set aside
+	resumed  []*Requester       // whose handover is under way
+	Reserved Reservations       // capacity of the key store that holds have set aside
+
+	// As in Env.
+	sessions       Sessions
+	limit          *command.Bounds
+	shared         *table.Shared
+	keep           func(command.Event)
+	memoryHalfUsed func() bool
 
 	// Sums, so that nothing has to be counted for a command.
 	delays   uint64 // timers that are lock delays
 	together uint64 // waits for several locks at once
 	requests uint64 // places of holds and waits, of all sessions
 	bytes    uint64 // of their details
+}
+
+// Env is what the table reads of the rest of the machine, beside the [table.Step] of each command.
+type Env struct {
+	Bounds   *command.Bounds
+	Shared   *table.Shared
+	Sessions Sessions
+
+	// Keep adds a published event to the history.
+	Keep func(command.Event)
+	// MemoryHalfUsed reports whether more than half of the memory that locks may fill is used.
+	MemoryHalfUsed func() bool
+}
+
+// New returns an empty table, which needs [Table.Attach].
+func New() *Table { return &Table{} }
+
+// Attach connects the table to a machine.
+func (l *Table) Attach(env Env) {
+	l.sessions, l.limit, l.shared, l.keep, l.memoryHalfUsed = env.Sessions, env.Bounds, env.Shared, env.Keep, env.MemoryHalfUsed
 }
 
 // lock is one name. Its record outlives its holders, because last does (L2), until
@@ -70,13 +95,13 @@ type lock struct {
 // share their details.
 type request struct {
 	lock       *lock
-	session    *session
+	session    *Requester
 	seq        uint64               // of its Acquire
 	token      command.Token        // 0 while it waits
 	since      int64                // wall clock, for people
 	from       uint64               // cluster clock, of the wait and then of the hold
 	prev, next *request             // in the line, or among the holders
-	siblings   table.Links[request] // in session.bySeq
+	siblings   table.Links[request] // in Requester.bySeq
 	shared     bool                 // a reader
 	more       *details             // nil if all of it is zero, as it mostly is
 }
@@ -137,7 +162,7 @@ func (r *request) places() iter.Seq[*request] {
 }
 
 // whole returns the place by which the session knows the request: the first, since there
-// is one entry for all places in session.requests.
+// is one entry for all places in Requester.requests.
 func (r *request) whole() *request {
 	if r.more == nil || r.more.places == nil {
 		return r
@@ -145,12 +170,12 @@ func (r *request) whole() *request {
 	return r.more.places[0]
 }
 
-// acquire grants what is free, or lets the request into the line.
+// Acquire grants what is free, or lets the request into the line.
 //
 // Whoever is granted at once has that as the answer; who is queued hears of it by an
 // event. A wait that could never end is taken out again and answered Deadlock. A request that is
 // not granted at once recalls the retained locks in its way.
-func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result {
+func (l *Table) Acquire(a *table.Step, s *Requester, c *command.Acquire) command.Result {
 	if why := c.Problem(); why != "" {
 		return table.Invalid("acquire: " + why)
 	}
@@ -172,7 +197,7 @@ func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result
 	l.tie(r)
 	s.enlist(r)
 	// It stands last everywhere, so that what lets it in at one name lets it in at all.
-	if r.lock.grant(a, r); r.held() {
+	if l.grant(a, r.lock, r); r.held() {
 		if retain && l.retain(a, r) {
 			return command.Result{Token: r.token, N: 1}
 		}
@@ -192,7 +217,7 @@ func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result
 }
 
 // stand puts a request in the line of each of its names and returns its hindmost place.
-func (l *locks) stand(r *request, c *command.Acquire) (place uint64) {
+func (l *Table) stand(r *request, c *command.Acquire) (place uint64) {
 	r.lock = l.inUse(c.Space, c.Name)
 	if r.lock.permits == 0 {
 		r.lock.permits = uint16(c.Limit)
@@ -245,21 +270,21 @@ func (r *request) taken() command.Result {
 }
 
 // request finds what Acquire seq of s became, if it still holds or waits.
-func (s *session) request(space command.Space, name string, seq uint64) *request {
+func (s *Requester) request(space command.Space, name string, seq uint64) *request {
 	if r := s.asked(seq); r != nil && r.lock.space == space && r.lock.name == name {
 		return r
 	}
 	return nil
 }
 
-// holds reports whether a hold is current: the check of guards. It is made in the same
+// Holds reports whether a hold is current: the check of guards. It is made in the same
 // apply as the write that they guard, so that no clock matters: between check and write
 // there is nothing in which the hold could be lost.
 //
 // From cluster version 4 on, the hold of a session from before a restore is no guard, although its name is
 // still taken: its holder has computed the write from a state that is gone.
-func (l *locks) holds(a *apply, g *command.Guard) bool {
-	s := l.sessions.open(g.Hold.Session)
+func (l *Table) Holds(a *table.Step, g *command.Guard) bool {
+	s := l.sessions.Open(g.Hold.Session)
 	if s == nil || a.ClusterVersion >= version.Fourth && uint64(s.ID) <= a.Base() {
 		return false
 	}
@@ -267,60 +292,33 @@ func (l *locks) holds(a *apply, g *command.Guard) bool {
 	return r != nil && r.held() && r.token == g.Token
 }
 
-// cancel ends a wait whose caller does not wait any more. Whatever the order in which it
-// and copies of its target arrive, the target does not hold or wait afterwards. OK with a
-// token: the target had been granted and is released now. Cancelled: it never held.
-// NotFound: it had ended before.
-func (l *locks) cancel(a *apply, s *session, c *command.CancelWait) command.Result {
+// Cancel ends a wait whose caller does not wait any more. OK with a token: the target
+// had been granted and is released now. Cancelled: it never held. NotFound: it neither holds
+// nor waits, because it has ended or has not arrived yet.
+func (l *Table) Cancel(a *table.Step, s *Requester, c *command.CancelWait) command.Result {
 	if c.Target == 0 {
 		return table.Invalid("cancel: the target is no sequence")
 	}
 	delete(s.notes, c.Target)
 	r := s.request(c.Space, c.Name, c.Target)
 	if r == nil {
-		return l.cancelUnseen(a, s, c)
-	}
-	if r.held() {
-		l.release(a, s, &command.Release{Space: c.Space, Name: c.Name, Target: c.Target, Token: r.token})
-		return command.Result{Token: r.token}
-	}
-	l.withdraw(r)
-	s.window.replace(c.Target, command.Result{Code: command.Cancelled})
-	l.settle(a, r)
-	return command.Result{Code: command.Cancelled}
-}
-
-// cancelUnseen makes every copy of the target that is still to come find itself
-// cancelled. An Acquire and its CancelWait may take different ways, and the Acquire come
-// last: it would be granted to a caller who has gone, under a session that lives on, and
-// the name would be taken until that process ends.
-//
-// Such an answer is kept until the sender acknowledges it, as all others, and may take as
-// much room again as they: a sender whose window is full has to be able to cancel.
-func (l *locks) cancelUnseen(a *apply, s *session, c *command.CancelWait) command.Result {
-	if s.asked(c.Target) != nil {
-		return table.Invalid("cancel: the target is for another name")
-	}
-	if r, seen := s.window.seen(c.Target); seen {
-		if r.Code == command.Cancelled {
-			return r
+		if s.asked(c.Target) != nil {
+			return table.Invalid("cancel: the target is for another name")
 		}
 		return command.Result{Code: command.NotFound}
 	}
-	factor := uint64(2)
-	if a.ClusterVersion >= version.Third { // above what commands with headroom can fill
-		factor = command.MaxAnswerFactor + 1
+	if r.held() {
+		l.Release(a, s, &command.Release{Space: c.Space, Name: c.Name, Target: c.Target, Token: r.token})
+		return command.Result{Token: r.token}
 	}
-	if uint64(len(s.window.answers)) >= factor*l.sessions.limit.Outstanding {
-		return command.Result{Code: command.WindowFull, Bound: command.BoundOutstanding, N: l.sessions.limit.Outstanding}
-	}
-	s.window.remember(c.Target, command.Result{Code: command.Cancelled})
+	l.withdraw(r)
+	l.settle(a, r)
 	return command.Result{Code: command.Cancelled}
 }
 
 // withdraw takes a wait out of its lines. Who stood behind it may be able to go on:
 // settle finds out.
-func (l *locks) withdraw(r *request) {
+func (l *Table) withdraw(r *request) {
 	l.changingRequest(r)
 	l.unhang(r)
 	for p := range r.places() {
@@ -334,18 +332,18 @@ func (l *locks) withdraw(r *request) {
 }
 
 // settle hands over, at the names of a request that has gone, whatever that made free.
-func (l *locks) settle(a *apply, r *request) {
+func (l *Table) settle(a *table.Step, r *request) {
 	for p := range r.places() {
-		p.lock.grant(a, nil)
+		l.grant(a, p.lock, nil)
 		l.rest(p.lock)
 	}
 }
 
-// release frees a hold. The name goes to the next in line in the same entry.
+// Release frees a hold. The name goes to the next in line in the same entry.
 //
 // It names the hold and its token. So a copy that comes late, when the same session has
 // the lock again, frees nothing.
-func (l *locks) release(a *apply, s *session, c *command.Release) command.Result {
+func (l *Table) Release(a *table.Step, s *Requester, c *command.Release) command.Result {
 	r := s.request(c.Space, c.Name, c.Target)
 	if r != nil && r.held() && r.token != c.Token {
 		return command.Result{Code: command.StaleToken} // it is ending as before, if it was: its owner must go on hearing that
@@ -361,7 +359,7 @@ func (l *locks) release(a *apply, s *session, c *command.Release) command.Result
 // free takes a hold away and hands over. lost says that its owner did not give it back:
 // its lock delay keeps the name taken first, for what the owner may have begun and nobody
 // can stop, such as a request to another system.
-func (l *locks) free(a *apply, r *request, lost bool) {
+func (l *Table) free(a *table.Step, r *request, lost bool) {
 	l.changingRequest(r)
 	l.untie(r)
 	var delay uint64
@@ -381,16 +379,16 @@ func (l *locks) free(a *apply, r *request, lost bool) {
 		}
 	}
 	for p := range r.places() {
-		p.lock.grant(a, nil)
+		l.grant(a, p.lock, nil)
 		if p.lock.holder == nil {
-			p.lock.observed(a)
+			l.observed(a, p.lock)
 			l.rest(p.lock)
 		}
 	}
 }
 
-// announce changes what a leader says of itself.
-func (l *locks) announce(a *apply, s *session, c *command.Announce) command.Result {
+// Announce changes what a leader says of itself.
+func (l *Table) Announce(a *table.Step, s *Requester, c *command.Announce) command.Result {
 	if len(c.Value) > command.MaxValue {
 		return table.Invalid("announce: value is larger than 64 KiB")
 	}
@@ -406,12 +404,12 @@ func (l *locks) announce(a *apply, s *session, c *command.Announce) command.Resu
 	}
 	l.bytes += will - was
 	more.value = table.Clone(c.Value)
-	return command.Result{Token: r.token, Rev: r.lock.observed(a)}
+	return command.Result{Token: r.token, Rev: l.observed(a, r.lock)}
 }
 
-// downgrade makes a reader of a writer, under the next token: the old one stays that of a
+// Downgrade makes a reader of a writer, under the next token: the old one stays that of a
 // writer, and a late release by it frees nothing.
-func (l *locks) downgrade(a *apply, s *session, c *command.Downgrade) command.Result {
+func (l *Table) Downgrade(a *table.Step, s *Requester, c *command.Downgrade) command.Result {
 	r := s.request(command.SpaceLock, c.Name, c.Target)
 	if r == nil || !r.held() || r.token != c.Token {
 		return command.Result{Code: command.StaleToken}
@@ -424,14 +422,13 @@ func (l *locks) downgrade(a *apply, s *session, c *command.Downgrade) command.Re
 		l.endRetention(r)
 	}
 	r.shared, r.token = true, r.lock.draw(a)
-	r.lock.grant(a, nil)
+	l.grant(a, r.lock, nil)
 	return command.Result{Token: r.token}
 }
 
-// ended takes a session out of all lines first, so that none of its own waits is
+// SessionEnded takes a session out of all lines first, so that none of its own waits is
 // granted what its holds leave.
-func (l *locks) ended(a *apply, id command.SessionID, crashed bool) {
-	s := l.sessions.byID[id]
+func (l *Table) SessionEnded(a *table.Step, s *Requester, crashed bool) {
 	left := l.withdrawAll(s)
 	for s.bySeq.First != nil { // its holds are all that is left
 		l.free(a, s.bySeq.First, crashed)
@@ -442,7 +439,7 @@ func (l *locks) ended(a *apply, id command.SessionID, crashed bool) {
 }
 
 // withdrawAll takes the waits of a session out of their lines and returns them.
-func (l *locks) withdrawAll(s *session) (left []*request) {
+func (l *Table) withdrawAll(s *Requester) (left []*request) {
 	for r := s.bySeq.Last; len(left) < s.waits; r = r.siblings.Prev { // waits are mostly the newest
 		if !r.held() {
 			left = append(left, r)
@@ -456,10 +453,10 @@ func (l *locks) withdrawAll(s *session) (left []*request) {
 }
 
 // changing is the write barrier of a lock, with its holds and waits.
-func (l *locks) changing(k *lock) { l.of(k.space).saved.BeforeWrite(k) }
+func (l *Table) changing(k *lock) { l.of(k.space).saved.BeforeWrite(k) }
 
 // changingRequest is the write barrier of all locks that a hold or wait is for.
-func (l *locks) changingRequest(r *request) {
+func (l *Table) changingRequest(r *request) {
 	if r.more == nil || r.more.places == nil {
 		l.changing(r.lock)
 		return

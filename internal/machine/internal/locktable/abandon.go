@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import "github.com/clatter-go/clatter/internal/machine/internal/table"
 
@@ -9,11 +9,17 @@ import "github.com/clatter-go/clatter/internal/machine/internal/table"
 // void reports whether a hold or wait only awaits its removal.
 func (r *request) void() bool {
 	s := r.session
-	return s.Ended || s.handover.waits != 0 && !r.held() && (s.suspended || r.orphaned())
+	return s.Ended || s.handover.waits != 0 && !r.held() && (s.Suspended || r.orphaned())
+}
+
+// SessionSuspended ends the waits of a session that was suspended. Its holds stay for the next process.
+func (l *Table) SessionSuspended(a *table.Step, s *Requester) {
+	l.abandon(a, s)
+	l.continueHandover(a, s)
 }
 
 // abandon ends the waits of a session and leaves it its holds. continueHandover must follow.
-func (l *locks) abandon(a *apply, s *session) {
+func (l *Table) abandon(a *table.Step, s *Requester) {
 	switch {
 	case s.waits == 0:
 	case a.Allowed == 0:
@@ -26,7 +32,7 @@ func (l *locks) abandon(a *apply, s *session) {
 }
 
 // removeAbandoned removes void waits while the budget lasts, and reports whether all are gone.
-func (l *locks) removeAbandoned(a *apply, s *session) bool {
+func (l *Table) removeAbandoned(a *table.Step, s *Requester) bool {
 	for h := &s.handover; h.waits != 0 && s.waits > 0; {
 		if !a.Spend(table.WorkHandover) {
 			return false

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"cmp"
@@ -60,7 +60,7 @@ func (d *lockDelay) ends() (first, last uint64) {
 
 // postpone keeps a whole name taken at least until closed, and each share at least until its end.
 // It does nothing if closed is 0 and there are no shares.
-func (l *locks) postpone(k *lock, closed uint64, shares ...share) {
+func (l *Table) postpone(k *lock, closed uint64, shares ...share) {
 	if closed == 0 && len(shares) == 0 {
 		return
 	}
@@ -82,7 +82,7 @@ func (l *locks) postpone(k *lock, closed uint64, shares ...share) {
 }
 
 // endDelay ends the parts of a name's lock delay that last until upTo at most, and hands over what that frees.
-func (l *locks) endDelay(a *apply, k *lock, upTo uint64) {
+func (l *Table) endDelay(a *table.Step, k *lock, upTo uint64) {
 	d := k.use.delay
 	l.timers.Remove(d.place)
 	l.changing(k)
@@ -90,7 +90,7 @@ func (l *locks) endDelay(a *apply, k *lock, upTo uint64) {
 	l.delays--
 	closed, shares := d.after(upTo, upTo)
 	l.postpone(k, closed, shares...)
-	k.grant(a, nil)
+	l.grant(a, k, nil)
 	l.rest(k)
 }
 

@@ -1,4 +1,4 @@
-package machine
+package oncetable
 
 import (
 	"strings"
@@ -14,14 +14,14 @@ import (
 type subject struct {
 	name    string // one of the kinds below, and the name
 	results int
-	voided  uint64 // onceKeys.voids after its deletion, or 0; a view ignores those that came after it
+	voided  uint64 // Results.voids after its deletion, or 0; a view ignores those that came after it
 }
 
 // The kinds of subjects; stored in snapshots.
 const (
-	counterSubject = "c"
-	limiterSubject = "l"
-	queueSubject   = "q"
+	CounterSubject = "c"
+	LimiterSubject = "l"
+	QueueSubject   = "q"
 	latchSubject   = "k"
 )
 
@@ -34,11 +34,11 @@ func subjectOf(c *command.Cmd, clusterVersion uint8) string {
 	var kind, name string
 	switch c.Op {
 	case command.OpAdd, command.OpSwapCounter:
-		kind = counterSubject
+		kind = CounterSubject
 	case command.OpTake, command.OpBucket:
-		kind = limiterSubject
+		kind = LimiterSubject
 	case command.OpSubmit:
-		kind = queueSubject
+		kind = QueueSubject
 	case command.OpTxn:
 		var txn command.Txn
 		if txn.Fields(&in); len(txn.Checks) == 1 && strings.HasPrefix(txn.Checks[0].Key, command.LatchPrefix) {
@@ -53,7 +53,7 @@ func subjectOf(c *command.Cmd, clusterVersion uint8) string {
 }
 
 // attach counts one more result of a subject. It returns nil for "".
-func (t *onceKeys) attach(name string) *subject {
+func (t *Results) attach(name string) *subject {
 	if name == "" {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (t *onceKeys) attach(name string) *subject {
 }
 
 // detach undoes attach.
-func (t *onceKeys) detach(s *subject) {
+func (t *Results) detach(s *subject) {
 	if s == nil || s.voided != 0 {
 		return
 	}
@@ -77,7 +77,7 @@ func (t *onceKeys) detach(s *subject) {
 }
 
 // void ends the replay of the results that concern a name.
-func (t *onceKeys) void(kind, name string) {
+func (t *Results) void(kind, name string) {
 	if s := t.subjects[kind+name]; s != nil {
 		t.voids++
 		s.voided = t.voids
@@ -85,11 +85,11 @@ func (t *onceKeys) void(kind, name string) {
 	}
 }
 
-// voidLatches voids the results of the latches that a transaction has deleted.
-func (m *Machine) voidLatches(c *command.Txn) {
+// VoidLatches voids the results of the latches that a transaction has deleted.
+func (t *Table) VoidLatches(c *command.Txn) {
 	for i := range c.Ops {
 		if op := &c.Ops[i]; op.Kind == command.KeyDelete && strings.HasPrefix(op.Key, command.LatchPrefix) {
-			m.voidResults(latchSubject, op.Key)
+			t.Void(latchSubject, op.Key)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (s *subject) write(k *codec.Coder, voids uint64) {
 	k.Bool(&void)
 }
 
-func (t *onceKeys) readSubject(k *codec.Coder) *subject {
+func (t *Results) readSubject(k *codec.Coder) *subject {
 	name, void := "", false
 	k.String(&name)
 	if k.Bool(&void); !void {

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"github.com/clatter-go/clatter/internal/codec"
@@ -61,7 +61,8 @@ func (r *request) owner() command.Owner {
 	return o
 }
 
-func (l *locks) query(q *command.Query, now uint64) command.Result {
+// Query answers QueryLock at a cluster time.
+func (l *Table) Query(q *command.Query, now uint64) command.Result {
 	k := l.lookup(q.Space, q.Name)
 	if k == nil {
 		r := command.Result{Code: command.NotFound}
@@ -81,21 +82,14 @@ func (l *locks) query(q *command.Query, now uint64) command.Result {
 	return command.Result{Token: k.last, N: uint64(k.waiting), Body: command.Encode(&info)}
 }
 
-// queryWait says what an Acquire has become. It is asked instead of sending the Acquire
+// QueryWait says what an Acquire has become. It is asked instead of sending the Acquire
 // again: a copy is answered with what the first one was, which stays Queued for ever.
-func (l *locks) queryWait(q *command.Query) command.Result {
-	s := l.sessions.open(q.Session)
-	if s == nil {
-		return command.Result{Code: command.NoSession}
-	}
+func (l *Table) QueryWait(s *Requester, q *command.Query) command.Result {
 	r := s.request(q.Space, q.Name, q.Seq)
 	switch {
 	case r == nil:
 		if n := s.notes[q.Seq]; n.What == command.NoteTooMany {
 			return command.Result{Code: command.TooMany, N: n.N}
-		}
-		if done, seen := s.window.seen(q.Seq); seen && done.Code == command.Cancelled {
-			return done
 		}
 		return command.Result{Code: command.NotFound}
 	case r.held():
@@ -121,7 +115,7 @@ func (l *locks) queryWait(q *command.Query) command.Result {
 // Fields codes the names, each with those who have it and those in line. Requests are
 // coded here and not with their sessions, because their order in the line is part of the
 // state.
-func (l *locks) Fields(k *codec.Coder) {
+func (l *Table) Fields(k *codec.Coder) {
 	for i := range l.names {
 		l.names[i].Fields(k, l, command.Space(i+1))
 	}
@@ -134,8 +128,8 @@ func (l *locks) Fields(k *codec.Coder) {
 }
 
 // hangAll rebuilds the wait graph, and the order of the requests of each session, once all holds are known.
-func (l *locks) hangAll() {
-	l.sessions.each(func(s *session) {
+func (l *Table) hangAll() {
+	l.sessions.Each(func(s *Requester) {
 		for _, seq := range table.SortedKeys(s.requests) {
 			r := s.requests[seq]
 			if s.enlist(r); !r.held() {
@@ -189,7 +183,7 @@ func (k *lock) header(c *codec.Coder) (freeAt uint64, kept []share) {
 }
 
 // read reads one lock and ties it to the sessions, which are read before the locks.
-func (l *locks) read(c *codec.Coder, space command.Space) {
+func (l *Table) read(c *codec.Coder, space command.Space) {
 	var head lock
 	freeAt, kept := head.header(c)
 	if c.Err != nil || l.lookup(space, head.name) != nil {
@@ -222,7 +216,7 @@ func (l *locks) read(c *codec.Coder, space command.Space) {
 
 // readRequest reads a request, or one more place of one that is for several locks: those
 // come in the order of their names, as its places are.
-func (l *locks) readRequest(c *codec.Coder, k *lock) *request {
+func (l *Table) readRequest(c *codec.Coder, k *lock) *request {
 	r := &request{lock: k}
 	together := r.Fields(c, l)
 	if c.Err != nil || r.session == nil {
@@ -252,7 +246,7 @@ func (l *locks) readRequest(c *codec.Coder, k *lock) *request {
 }
 
 // Fields codes a request; l, needed for reading only, knows the sessions.
-func (r *request) Fields(c *codec.Coder, l *locks) (together bool) {
+func (r *request) Fields(c *codec.Coder, l *Table) (together bool) {
 	var id command.SessionID
 	var due uint64
 	d := *r.detail()
@@ -282,7 +276,7 @@ func (r *request) Fields(c *codec.Coder, l *locks) (together bool) {
 	c.Bool(&d.ending)
 	c.Bool(&together)
 	if c.Reading {
-		r.session = l.sessions.known(id)
+		r.session = l.sessions.Known(id)
 		r.restore(l, &d, due)
 	}
 	return together
@@ -290,7 +284,7 @@ func (r *request) Fields(c *codec.Coder, l *locks) (together bool) {
 
 // restore keeps the details that were read, if there are any, and sets the timer of a
 // hold again.
-func (r *request) restore(l *locks, d *details, due uint64) {
+func (r *request) restore(l *Table, d *details, due uint64) {
 	d.value = table.Clone(d.value)
 	plain := d.label == "" && d.value == nil && d.lineage == nil && d.slots == nil
 	if plain && d.lockDelay == 0 && d.score == 0 && d.maxHold == 0 && due == 0 {

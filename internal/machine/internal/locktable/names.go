@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"fmt"
@@ -60,7 +60,7 @@ func inIdle(k *lock) *table.Links[lock] { return &k.use.idle }
 
 // of returns the names of a space, or nil if there is no such space: the number comes
 // from a sender.
-func (l *locks) of(space command.Space) *names {
+func (l *Table) of(space command.Space) *names {
 	if space < command.SpaceLock || space > command.SpaceSemaphore {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (l *locks) of(space command.Space) *names {
 }
 
 // named returns the record of a name and makes one for a name that has none.
-func (l *locks) named(space command.Space, name string) *lock {
+func (l *Table) named(space command.Space, name string) *lock {
 	n := l.of(space)
 	k := n.find(name)
 	if k == nil {
@@ -115,7 +115,7 @@ func (n *names) from(name string) iter.Seq[*lock] {
 	}
 }
 
-func (l *locks) lookup(space command.Space, name string) *lock {
+func (l *Table) lookup(space command.Space, name string) *lock {
 	if n := l.of(space); n != nil {
 		return n.get(name)
 	}
@@ -124,7 +124,7 @@ func (l *locks) lookup(space command.Space, name string) *lock {
 
 // inUse returns the record of a name that is about to be used. It cannot be forgotten
 // from then on until rest is called for it.
-func (l *locks) inUse(space command.Space, name string) *lock {
+func (l *Table) inUse(space command.Space, name string) *lock {
 	k := l.named(space, name)
 	l.changing(k)
 	if k.listed {
@@ -144,7 +144,7 @@ func (k *lock) unused() bool { return k.holder == nil && k.first == nil && k.del
 // a name is forgotten by commands alone, at the same entry on every replica: by a timer
 // of its own, one replica would still know the last token where another continues above
 // all that were forgotten.
-func (l *locks) rest(k *lock) {
+func (l *Table) rest(k *lock) {
 	if k.listed || k.gone || !k.unused() {
 		return
 	}
@@ -152,7 +152,7 @@ func (l *locks) rest(k *lock) {
 	n := l.of(k.space)
 	n.appendIdle(k)
 	if l.evictable(n) > l.limit.Idle {
-		l.evictOldest(n) // more are left to trimIdle
+		l.evictOldest(n) // more are left to TrimIdle
 	}
 }
 
@@ -169,10 +169,10 @@ func (k *lock) resized() bool {
 	return k.use != nil && k.use.first != 0 && k.use.first != uint64(k.permits)
 }
 
-func (l *locks) keepsSizes() bool { return *l.version >= version.Fifth }
+func (l *Table) keepsSizes() bool { return l.shared.ClusterVersion >= version.Fifth }
 
 // evictable counts the idle names that may be forgotten.
-func (l *locks) evictable(n *names) uint64 {
+func (l *Table) evictable(n *names) uint64 {
 	if l.keepsSizes() {
 		return n.idle.n - n.idle.resized
 	}
@@ -181,7 +181,7 @@ func (l *locks) evictable(n *names) uint64 {
 
 // evictOldest forgets the name that was idle the longest, or moves it to the end of the list if it
 // must be kept. The floor rises to a forgotten name's last token, so that its tokens never repeat.
-func (l *locks) evictOldest(n *names) {
+func (l *Table) evictOldest(n *names) {
 	k := n.idle.First
 	n.saved.BeforeWrite(k)
 	n.idle.remove(k)
@@ -200,7 +200,7 @@ func (l *locks) evictOldest(n *names) {
 // will be forgotten, so that it survives a snapshot. In another order a replica that
 // began with the snapshot would forget another name than the others, and give it other
 // tokens.
-func (n *names) Fields(k *codec.Coder, l *locks, space command.Space) {
+func (n *names) Fields(k *codec.Coder, l *Table, space command.Space) {
 	if k.Reading {
 		count := k.Count(0)
 		for i := 0; i < count && k.Err == nil; i++ {

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 
 // handover is what is left to do for a session that was suspended or resumed.
 type handover struct {
-	listed bool   // in sessions.resumed
+	listed bool   // in Table.resumed
 	waits  uint64 // sequence of the last request that may be a void wait; 0 if there is none
 	from   uint64 // sequence of the first hold that is not passed on; 0 if all are
 	until  uint64 // cluster time at which those are free that the new process has not asked for
@@ -35,19 +35,19 @@ func (h *handover) skip(r *request) {
 }
 
 // continueHandover does what the entry may of a handover, and leaves the rest to later entries.
-func (l *locks) continueHandover(a *apply, s *session) {
+func (l *Table) continueHandover(a *table.Step, s *Requester) {
 	switch {
 	case s.handover.listed:
 	case l.handOver(a, s):
 		s.handover = handover{}
 	default:
 		s.handover.listed = true
-		l.sessions.resumed = append(l.sessions.resumed, s)
+		l.resumed = append(l.resumed, s)
 	}
 }
 
 // handOver removes waits and then passes on holds while the budget lasts. It reports whether all are done.
-func (l *locks) handOver(a *apply, s *session) bool {
+func (l *Table) handOver(a *table.Step, s *Requester) bool {
 	if !l.removeAbandoned(a, s) {
 		return false
 	}
@@ -62,30 +62,33 @@ func (l *locks) handOver(a *apply, s *session) bool {
 	return true
 }
 
-// handOverAll continues the handovers, the oldest first.
-func (t *sessions) handOverAll(a *apply) {
-	for len(t.resumed) > 0 && a.m.locks.handOver(a, t.resumed[0]) {
-		t.resumed[0].handover = handover{}
-		t.resumed = t.resumed[1:]
+// HandingOver reports whether a handover is left for [Table.HandOverAll].
+func (l *Table) HandingOver() bool { return len(l.resumed) > 0 }
+
+// HandOverAll continues the handovers, the oldest first.
+func (l *Table) HandOverAll(a *table.Step) {
+	for len(l.resumed) > 0 && l.handOver(a, l.resumed[0]) {
+		l.resumed[0].handover = handover{}
+		l.resumed = l.resumed[1:]
 	}
 }
 
-// stopHandover forgets the handover of a session that ends or is resumed again.
-func (t *sessions) stopHandover(s *session) {
+// StopHandover forgets the handover of a session that ends or is resumed again.
+func (l *Table) StopHandover(s *Requester) {
 	if s.handover.listed {
-		t.resumed = slices.DeleteFunc(t.resumed, func(o *session) bool { return o == s })
+		l.resumed = slices.DeleteFunc(l.resumed, func(o *Requester) bool { return o == s })
 	}
 	s.handover = handover{}
 }
 
-// handoverFields follows the sessions and their holds.
-func (t *sessions) handoverFields(k *codec.Coder) {
-	n := k.Count(len(t.resumed))
+// HandoverFields follows the sessions and their holds.
+func (l *Table) HandoverFields(k *codec.Coder) {
+	n := k.Count(len(l.resumed))
 	for i := 0; i < n && k.Err == nil; i++ {
 		var id command.SessionID
 		h := handover{listed: true}
 		if !k.Reading {
-			id, h = t.resumed[i].ID, t.resumed[i].handover
+			id, h = l.resumed[i].ID, l.resumed[i].handover
 		}
 		k.Uint64((*uint64)(&id))
 		k.Uint64(&h.waits)
@@ -93,12 +96,12 @@ func (t *sessions) handoverFields(k *codec.Coder) {
 		if k.Uint64(&h.until); !k.Reading {
 			continue
 		}
-		s := t.open(id)
+		s := l.sessions.Open(id)
 		if s == nil || s.handover.listed || h.waits != 0 && s.requests[h.waits] == nil ||
 			h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned()) {
 			k.Fail(fmt.Sprintf("handover of session %x", uint64(id)))
 			return
 		}
-		s.handover, t.resumed = h, append(t.resumed, s)
+		s.handover, l.resumed = h, append(l.resumed, s)
 	}
 }

@@ -1,4 +1,4 @@
-package machine
+package locktable
 
 import (
 	"strings"
@@ -17,16 +17,15 @@ const (
 
 	// A Summary may be asked for every second, by each page and collector that somebody has
 	// open.
-	someNames  = 100       // of each kind at most
-	someOwners = 8         // holders, and waiters, of each of them
-	someBytes  = 512 << 10 // of each kind, about
+	someOwners = 8         // holders, and waiters, of each name
+	someBytes  = 512 << 10 // of each space, about
 )
 
-// list returns a page of the names that are held or waited for, and of all elections that
+// List returns a page of the names that are held or waited for, and of all elections that
 // are remembered: one without a leader is what somebody may be looking for. It goes on by
 // name and not by number, because names come and go between two pages. With live it leaves out
 // what ended sessions still have in the backlog (rule 37).
-func (l *locks) list(q *command.Query, now uint64, live bool) command.Result {
+func (l *Table) List(q *command.Query, now uint64, live bool) command.Result {
 	n := l.of(q.Space)
 	if n == nil {
 		return table.Invalid("list: unknown space")
@@ -76,25 +75,21 @@ func (k *lock) dropEnded(info *command.LockInfo) (emptied bool) {
 	return k.held+k.waiting > 0 && info.Held+info.Waiting+info.Delay == 0
 }
 
-// vacancies answers QueryVacancies.
-func (m *Machine) vacancies(after string) command.Result {
+// Vacancies returns a page of the elections without a leader at a cluster time.
+func (l *Table) Vacancies(after string, now uint64) command.Result {
 	var page command.LockList
 	seen := 0
-	for k := range m.locks.of(command.SpaceElection).from(after + "\x00") {
+	for k := range l.of(command.SpaceElection).from(after + "\x00") {
 		seen++
 		page.More = seen == 20*table.MaxPage || len(page.Locks) == table.MaxPage-1
 		if k.holder == nil || page.More {
-			page.Locks = append(page.Locks, command.LockInfo{Name: k.name, Free: k.info(m.clock, 0).Free})
+			page.Locks = append(page.Locks, command.LockInfo{Name: k.name, Free: k.info(now, 0).Free})
 		}
 		if page.More {
 			break
 		}
 	}
-	r := command.Result{Body: command.Encode(&page)}
-	if len(m.sessions.byID) == 0 {
-		r.N = uint64(m.wallClock().Time)
-	}
-	return r
+	return command.Result{Body: command.Encode(&page)}
 }
 
 // ownerSize is about what an Owner takes in a message.
@@ -110,23 +105,12 @@ func lockInfoSize(i *command.LockInfo) int {
 	return n
 }
 
-// summary answers QuerySummary.
-func (m *Machine) summary(q *command.Query) command.Result {
-	most := someNames
-	if q.Limit > 0 && q.Limit < someNames {
-		most = int(q.Limit)
+// Summary describes up to most names of each space at a cluster time.
+func (l *Table) Summary(now uint64, most int) (all []command.NameSummary) {
+	for i := range l.names {
+		all = append(all, l.names[i].summary(now, most))
 	}
-	all := command.Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(m.tasks.Len())}
-	for i := range m.locks.names {
-		all.Names = append(all.Names, m.locks.names[i].summary(m.clock, most))
-	}
-	for _, s := range m.sessions.deadlines.Smallest(most) {
-		all.Nearest = append(all.Nearest, s.info(m.clock))
-	}
-	all.Busiest = m.tasks.Busiest(most, m.clock, m.wall)
-	all.Wall = m.wallClock()
-	all.Bounds = m.boundUsage()
-	return command.Result{Rev: m.LastRev, Body: command.Encode(&all)}
+	return all
 }
 
 // summary describes the names of a space. Values of leaders may have 64 KiB each, so they
