@@ -1,28 +1,31 @@
 package consensus
 
-import "github.com/clatter-go/clatter/internal/outcome"
+import "github.com/clatter-go/clatter/consensus/outcome"
 
-// CompactedError ends a watch. The watch can resume from revision Oldest, which is 0 if the topic
-// keeps no history. A new watch starts with the current state.
+// UnknownError reports a call that was sent and not answered. It matches [ErrUnknown].
+// See [outcome.UnknownError] for its methods, and [Retry].
+type UnknownError = outcome.UnknownError
+
+// CompactedError ends a watch that would miss changes. It matches [ErrCompacted].
+// See [outcome.CompactedError] for its fields.
 type CompactedError = outcome.CompactedError
 
-// StaleError has the newest replica's Age and Rev, and the read's MaxAge and AtLeast. Age is
-// [AnyAge] if the replica has not reached a leader yet.
+// StaleError reports that no replica in reach is recent enough for a read. It matches [ErrStale].
+// See [outcome.StaleError] for its fields.
 type StaleError = outcome.StaleError
 
-// SeatError has the Reason why an Order, such as promote, was refused for a Node. The steps
-// taken until then remain, and are safe.
+// SeatError reports a refused change of the voters or the leader. See [outcome.SeatError] for its fields.
 type SeatError = outcome.SeatError
 
-// DamagedError reports a corrupt File, with the Offset and the Reason.
+// DamagedError reports a corrupt file in the data directory. See [outcome.DamagedError] for its fields.
 type DamagedError = outcome.DamagedError
 
-// VersionError has the versions Need and Have, and the Blockers by name. There are none if the
-// cluster only waits for FinalizeAfter.
+// VersionError reports that the cluster version is too low. It matches [ErrVersion].
+// See [outcome.VersionError] for its fields.
 type VersionError = outcome.VersionError
 
-// Blocker is a Node that holds the version back, its BuildLevel and Reason.
+// Blocker is a node that holds the cluster version back. See [outcome.Blocker] for its fields.
 type Blocker = outcome.Blocker
 
-// DeniedError has the Node, the Action, Kind, Name, Prefix and Site that it lacks, and the Reason.
+// DeniedError reports a missing permission. It matches [ErrDenied]. See [outcome.DeniedError] for its fields.
 type DeniedError = outcome.DeniedError

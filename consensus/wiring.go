@@ -9,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/engine"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/outcome"
+	internal "github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -61,7 +61,7 @@ type Client struct {
 type Staleness = protocol.Staleness
 
 // AnyAge is the MaxAge of a read that may be arbitrarily old.
-const AnyAge = outcome.AnyAge
+const AnyAge = internal.AnyAge
 
 // Update is an Event of a watch or, with Synced, a progress mark at Rev.
 type Update = protocol.Update

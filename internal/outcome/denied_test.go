@@ -10,12 +10,13 @@ import (
 )
 
 func FuzzARefusalTravelsAsText(f *testing.F) {
+	const head = "permission denied: node "
 	f.Add("n1", "app/\"x\": y", "", "no role", true)
 	f.Add("n1", "\xff\x1b[2J", "fra", ` at site "x": `, false)
-	f.Add("", "", "", deniedHead+`"`, false)
+	f.Add("", "", "", head+`"`, false)
 	f.Fuzz(func(t *testing.T, node, name, site, reason string, prefix bool) {
 		for _, e := range []*DeniedError{
-			{node, permit.Write, permit.OnceKey, name, prefix, site, reason},
+			{Node: node, Action: permit.Write, Kind: permit.OnceKey, Name: name, Prefix: prefix, Site: site, Reason: reason},
 			{Node: node, Action: permit.Vote, Kind: permit.Cluster, Reason: reason},
 		} {
 			r := DeniedResult(e)
@@ -28,6 +29,6 @@ func FuzzARefusalTravelsAsText(f *testing.F) {
 				_ = ParseDenied(string(r.Body[:n]))
 			}
 		}
-		_ = ParseDenied(deniedHead + reason)
+		_ = ParseDenied(head + reason)
 	})
 }

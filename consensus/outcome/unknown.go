@@ -1,0 +1,76 @@
+package outcome
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/outcome/base"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
+)
+
+// UnknownError reports a call that was sent to the cluster and not answered, so it may have taken
+// effect. It matches consensus.ErrUnknown and the reason why the call ended. If its session ended
+// before the answer came, it also matches consensus.ErrOutcomeLost and consensus.ErrSessionExpired.
+//
+// An UnknownError is not safe for concurrent use.
+type UnknownError struct {
+	hiddenCall
+}
+
+type hiddenCall = hidden.Field[call]
+
+// call is filled in by package internal/outcome.
+type call struct {
+	Cause  error
+	Ask    func(ctx context.Context) (any, error) // returns what the call would have returned
+	Settle []func()                               // run once the answer has arrived
+	Judge  func(command.Result) (any, error)      // turns the answer into the call's result
+	Undone bool                                   // the call is being withdrawn, so nobody needs to ask
+}
+
+func (e *UnknownError) state() *call { return hidden.Of(&e.hiddenCall) }
+
+// Error says why the outcome is not known.
+func (e *UnknownError) Error() string {
+	c := e.state()
+	if c.Undone {
+		return fmt.Sprintf("%v: the request is being withdrawn, and you can call again", c.Cause)
+	}
+	if errors.Is(c.Cause, base.ErrOutcomeLost) {
+		return fmt.Sprintf("%v: the command was sent and not answered: %v", base.ErrUnknown, c.Cause)
+	}
+	return fmt.Sprintf("%v: the command was sent and not answered; Retry asks again: %v", base.ErrUnknown, c.Cause)
+}
+
+// Is reports whether target is consensus.ErrUnknown.
+func (e *UnknownError) Is(target error) bool { return target == base.ErrUnknown }
+
+// Unwrap returns why the call ended.
+func (e *UnknownError) Unwrap() error { return e.state().Cause }
+
+// Retry resends the same command. The cluster applies it now if it never did, and otherwise repeats
+// its first answer. Nil therefore means that the command was applied once. Use the function
+// consensus.Retry if you also need the call's result.
+//
+// If the cluster refused the command, Retry returns the error that the call would have returned.
+// If ctx ends first, it returns an *UnknownError again, which can be retried unless it matches
+// consensus.ErrOutcomeLost.
+func (e *UnknownError) Retry(ctx context.Context) error {
+	_, err := e.state().Ask(ctx)
+	return err
+}
+
+// Settled registers fn to be called once Retry has received any answer.
+//
+// Deprecated: This is internal wiring. Use the result of [UnknownError.Retry].
+func (e *UnknownError) Settled(fn func()) {
+	c := e.state()
+	c.Settle = append(c.Settle, fn)
+}
+
+// Judge sets the function that turns the cluster's answer into the result of Retry.
+//
+// Deprecated: This is internal wiring. Use consensus.Retry, which returns the call's result.
+func (e *UnknownError) Judge(fn func(command.Result) (any, error)) { e.state().Judge = fn }
