@@ -20,6 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
@@ -387,15 +388,17 @@ func (r *clientRig) crowd() (all []*transport.Transport) {
 		addr := netip.MustParseAddrPort(fmt.Sprint("127.0.0.200:", 1000+i))
 		conn, err := r.Network().Listen(addr.String())
 		require.NoError(r.t, err)
-		client, err := transport.New(transport.Config{
-			Conn: conn, Advertise: addr, Name: fmt.Sprint("c", i), Boot: 1, Client: true,
+		cfg := transport.Config{
+			Conn: conn, Advertise: addr, Name: fmt.Sprint("c", i), Boot: 1,
 			Cluster: r.cfg.Cluster, Secrets: [][]byte{[]byte(r.cfg.Secret)}, Logger: quiet(),
-		})
+		}
+		hidden.Of(&cfg).Client = true
+		client, err := transport.New(cfg)
 		require.NoError(r.t, err)
 		r.t.Cleanup(func() { require.NoError(r.t, client.Close()) })
 		stream, err := client.DialGossip(r.t.Context(), netip.MustParseAddrPort(firstMember), "")
 		if err != nil {
-			require.Error(r.t, client.ClientLimit(), "%v", err)
+			require.Error(r.t, hidden.Of(client).ClientLimit(), "%v", err)
 			return all
 		}
 		require.NoError(r.t, stream.Close())

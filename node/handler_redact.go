@@ -7,9 +7,9 @@ import (
 	"github.com/clatter-go/clatter/consensus/once"
 )
 
-// hidden stands for a key in what Handler serves. A hash would not do: keys such as order numbers
+// hiddenText stands for a key in what Handler serves. A hash would not do: keys such as order numbers
 // can be guessed.
-const hidden = "(hidden)"
+const hiddenText = "(hidden)"
 
 // redact removes the keys that a report holds in other names. Latches, barriers, counters, fences,
 // limiter keys and task keys are in no report.
@@ -26,7 +26,7 @@ func (r *Report) redact() {
 	for i := range r.State.Locks.First {
 		// The lock of a once call is named after its key.
 		if l := &r.State.Locks.First[i]; strings.HasPrefix(l.Name, once.Prefix) {
-			l.Name = once.Prefix + hidden
+			l.Name = once.Prefix + hiddenText
 		}
 	}
 }
@@ -34,4 +34,4 @@ func (r *Report) redact() {
 var quotedText = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
 // redactQuoted is for the error of a replica: a failed check of the state quotes the key at fault.
-func redactQuoted(text string) string { return quotedText.ReplaceAllLiteralString(text, hidden) }
+func redactQuoted(text string) string { return quotedText.ReplaceAllLiteralString(text, hiddenText) }

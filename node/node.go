@@ -26,6 +26,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
@@ -168,7 +169,8 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	if err != nil {
 		return err
 	}
-	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces, Client: cfg.ClientOnly}
+	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces}
+	hidden.Of(&wire).Client = cfg.ClientOnly
 	var advertised hostaddr.Choice
 	if n.wire, n.closeWire, err = cfg.openTransport(ctx, env, wire, n.secrets, &n.host.Files, &advertised, false); err != nil {
 		return err
@@ -206,10 +208,12 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	if id.Again {
 		n.succeed(cfg.Logger)
 	}
-	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
+	queues := workqueue.EngineConfig{
 		Ledger: ledger.Ledger{Keeper: n.sessions}, Peers: others, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
-		LeastLease: cfg.Pace.leastTTL(), ClientOnly: cfg.ClientOnly,
-	})
+		LeastLease: cfg.Pace.leastTTL(),
+	}
+	hidden.Of(&queues).ClientOnly = cfg.ClientOnly
+	n.queues = workqueue.NewEngine(queues)
 	n.offer(cfg, env)
 	n.host.ClusterVersion = n.clusterVersion
 	n.host.Add(&attach.Part{Close: n.hooks.Metrics.Attach(n.host.Files.Collect)})
@@ -223,7 +227,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 // deciding gives consensus a directory of its own in Dir. datadir.Claim looks into that at the next start:
 // a node that has a cluster there never founds another one.
 func (n *Node) deciding(cfg Config, env seam.Env, id datadir.Identity) consensus.Config {
-	return consensus.Config{
+	c := consensus.Config{
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.Files, Dir: datadir.ConsensusPath(cfg.Dir),
 		Transport: n.wire, Roster: roster{n.members, &n.host.Note}, Barred: n.obstacles, OnLeader: n.leaderObserver(cfg.Logger), Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
@@ -231,8 +235,9 @@ func (n *Node) deciding(cfg Config, env seam.Env, id datadir.Identity) consensus
 		Gated:       cfg.Backups.Strict,
 		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10, JoinComplete: cfg.JoinComplete,
 		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
-		OnDeadDropped: func(queue string, dropped uint64) { n.hooks.Queue(queue).DropDead(dropped) },
 	}
+	hidden.Of(&c).OnDeadDropped = func(queue string, dropped uint64) { n.hooks.Queue(queue).DropDead(dropped) }
+	return c
 }
 
 // succeed opens the node's session without being asked. That ends the session of the
@@ -287,7 +292,7 @@ func (n *Node) barred(in bool, strangers []string) error {
 	if old := n.wire.TooOld(); old != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, old)
 	}
-	if full := n.wire.ClientLimit(); full != nil {
+	if full := hidden.Of(n.wire).ClientLimit(); full != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, full)
 	}
 	others := n.members.Foreign()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
@@ -25,15 +26,32 @@ const (
 
 var errClientsFull = fmt.Errorf("%w: %s", ErrOverloaded, clientsFull)
 
-// clients is what a Transport keeps about peers with [Config].Client, or about being one.
+// Config and Transport embed these for package node and the command line.
+type (
+	hiddenRole    = hidden.Field[role]
+	hiddenRefusal = hidden.Field[lastRefusal]
+)
+
+// role is the part of a Config that only package node sets.
+type role struct {
+	// Client makes a node that only dials. Its peers count its connections and streams apart from those
+	// of other nodes.
+	Client bool
+}
+
+// lastRefusal records that a node has refused this client.
+type lastRefusal struct {
+	err atomic.Pointer[clientLimitError]
+}
+
+// clients is what a Transport keeps about peers that are clients, or about being one.
 type clients struct {
 	// These are guarded by Transport.mu.
 	limit int
 	conns map[*quic.Conn]struct{} // each is also in Transport.fresh or Transport.links
 	open  map[Class]int           // their streams that run here
 
-	logged  throttle.Log
-	refusal atomic.Pointer[clientLimitError] // the last one that this node got
+	logged throttle.Log
 }
 
 // clientLimitError reports a node that has refused this client.
@@ -50,8 +68,8 @@ func (e *clientLimitError) Unwrap() error { return ErrOverloaded }
 
 // ClientLimit returns an error that is [ErrOverloaded] if a node has recently refused this client
 // because it has too many, and otherwise nil.
-func (t *Transport) ClientLimit() error {
-	if e := t.clients.refusal.Load(); e != nil && time.Since(e.at) < refusalLasts {
+func (r *lastRefusal) ClientLimit() error {
+	if e := r.err.Load(); e != nil && time.Since(e.at) < refusalLasts {
 		return e
 	}
 	return nil
@@ -87,7 +105,7 @@ func (t *Transport) noteClientLimit(to target, err error) {
 		return
 	}
 	refusal := &clientLimitError{node: to.String(), at: time.Now()}
-	t.clients.refusal.Store(refusal)
+	hidden.Of(&t.hiddenRefusal).err.Store(refusal)
 	if t.clients.logged.Allow("refused", time.Minute) {
 		t.log.Warn("a node refuses this client, which keeps trying", "err", refusal)
 	}

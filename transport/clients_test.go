@@ -8,6 +8,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -16,7 +17,7 @@ func memClient(t *testing.T, network *memnet.Net, name string, boot uint64, at s
 	conn, err := network.Listen(at)
 	require.NoError(t, err)
 	cfg := config(conn, name, boot)
-	cfg.Client = true
+	hidden.Of(&cfg).Client = true
 	client := start(t, cfg, &pages{})
 	client.Use(book)
 	return client
@@ -34,7 +35,7 @@ func TestAClientBeyondTheLimitIsToldUntilThereIsRoom(t *testing.T) {
 		require.NoError(t, err)
 		_, err = ask(t.Context(), second, "b", "x")
 		require.ErrorIs(t, err, ErrOverloaded)
-		require.ErrorContains(t, second.ClientLimit(), "the node b has reached its limit")
+		require.ErrorContains(t, hidden.Of(second).ClientLimit(), "the node b has reached its limit")
 		synctest.Wait()
 
 		b.mu.Lock()
@@ -50,7 +51,7 @@ func TestAClientBeyondTheLimitIsToldUntilThereIsRoom(t *testing.T) {
 
 		require.NoError(t, first.Close())
 		time.Sleep(refusalLasts)
-		require.NoError(t, second.ClientLimit())
+		require.NoError(t, hidden.Of(second).ClientLimit())
 		_, err = ask(t.Context(), second, "b", "x")
 		require.NoError(t, err)
 	})

@@ -79,11 +79,10 @@ type Config struct {
 	Gate Gate
 	// Enforces tells peers that this node enforces permissions for the cluster; see [Transport.Enforcer].
 	Enforces bool
-	// Client makes a node that only dials. Its peers count its connections and streams apart from those
-	// of other nodes; see [Transport.ClientLimit].
-	Client bool
 	// Logger receives what no caller is told; default slog.Default().
 	Logger *slog.Logger
+
+	hiddenRole
 }
 
 // Peer is another node as its certificate and its Hello name it.

@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 )
@@ -42,7 +43,7 @@ type hello struct {
 	Purpose uint8  `msgpack:"p"` // of the dialer; the answer repeats it
 
 	Enforces bool `msgpack:"e,omitempty"` // Config.Enforces
-	Client   bool `msgpack:"c,omitempty"` // Config.Client
+	Client   bool `msgpack:"c,omitempty"` // role.Client
 }
 
 func (t *Transport) hello(p purpose) ([]byte, error) {
@@ -56,7 +57,7 @@ func (t *Transport) hello(p purpose) ([]byte, error) {
 		Purpose: uint8(p),
 
 		Enforces: t.cfg.Enforces,
-		Client:   t.cfg.Client,
+		Client:   hidden.Of(&t.cfg.hiddenRole).Client,
 	})
 	return wire.AppendFrame(nil, frameHello, body), err
 }

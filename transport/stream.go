@@ -11,6 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -29,8 +30,7 @@ type Stream struct {
 	r   *bufio.Reader
 	buf []byte // of the frame that was read last
 
-	opened   time.Time
-	lastRead atomic.Int64 // nanoseconds after opened
+	hiddenReader
 
 	halves   atomic.Uint32 // sent, received: which directions are over
 	canceled chan struct{} // closed by the cancel of a call
@@ -44,9 +44,11 @@ const (
 
 func newStream(l *link, qs *quic.Stream, c Class, ours bool) *Stream {
 	r := classes[c]
-	s := &Stream{qs: qs, link: l, class: c, max: r.maxFrame, ours: ours, opened: time.Now()}
+	s := &Stream{qs: qs, link: l, class: c, max: r.maxFrame, ours: ours}
+	timed := hidden.Of(&s.hiddenReader)
+	timed.qs, timed.opened = qs, time.Now()
 	if r.buffer > 0 {
-		s.r = bufio.NewReaderSize(timedReader{s}, r.buffer)
+		s.r = bufio.NewReaderSize(timed, r.buffer)
 	}
 	// A heartbeat that waits behind appends costs an election. All else shares a full connection: what let
 	// others pass would wait for as long as they have something to send.
@@ -105,20 +107,27 @@ func (s *Stream) ReadFrame() (typ byte, payload []byte, err error) {
 	return 0, nil, meaning(err)
 }
 
-// LastRead returns when ReadFrame last received bytes, even of an incomplete frame, or else when the
-// stream was opened. It tells a slow peer from a silent one, and may be called while ReadFrame runs.
-func (s *Stream) LastRead() time.Time { return s.opened.Add(time.Duration(s.lastRead.Load())) }
+// hiddenReader is embedded in Stream for the client's watches, which call LastRead.
+type hiddenReader = hidden.Field[timedReader]
 
 // timedReader reads a stream's bytes, and records the time for LastRead.
-type timedReader struct{ s *Stream }
+type timedReader struct {
+	qs       *quic.Stream
+	opened   time.Time
+	lastRead atomic.Int64 // nanoseconds after opened
+}
 
-func (r timedReader) Read(p []byte) (int, error) {
-	n, err := r.s.qs.Read(p)
+func (r *timedReader) Read(p []byte) (int, error) {
+	n, err := r.qs.Read(p)
 	if n > 0 {
-		r.s.lastRead.Store(int64(time.Since(r.s.opened)))
+		r.lastRead.Store(int64(time.Since(r.opened)))
 	}
 	return n, err
 }
+
+// LastRead returns when ReadFrame last received bytes, even of an incomplete frame, or else when the
+// stream was opened. It tells a slow peer from a silent one, and may be called while ReadFrame runs.
+func (r *timedReader) LastRead() time.Time { return r.opened.Add(time.Duration(r.lastRead.Load())) }
 
 // Close ends our direction: the peer reads what was written and then io.EOF. It can
 // still send. It must not be called while WriteFrames runs. It fails if

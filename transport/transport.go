@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/internal/seal"
@@ -40,6 +41,7 @@ const (
 // Transport is the one socket of a node and all that runs on it.
 type Transport struct {
 	meterOwner
+	hiddenRefusal
 
 	cfg      Config
 	log      *slog.Logger
@@ -198,7 +200,7 @@ func (t *Transport) listen() error {
 			return ctx, nil
 		},
 	}
-	if !t.cfg.Client {
+	if !hidden.Of(&t.cfg.hiddenRole).Client {
 		t.listener, err = t.quic.Listen(t.id.Server(protocol, t.stranger), t.quicConfig(bulk))
 	}
 	return err

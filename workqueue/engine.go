@@ -8,6 +8,7 @@ import (
 	"weak"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/suspend"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
@@ -30,14 +31,22 @@ type EngineConfig struct {
 	// SubmitOnly is for the ledger of another site: it refuses workers and volatile queues.
 	SubmitOnly bool
 
-	// ClientOnly refuses the same for a node that is not a member.
-	ClientOnly bool
-
+	hiddenRole
 	clock func() time.Duration // of loans: time since any moment; default package time's and that of suspends
+}
+
+// hiddenRole is the part of an EngineConfig that only this module sets.
+type hiddenRole = hidden.Field[role]
+
+type role struct {
+	// ClientOnly refuses workers and volatile queues, for a node that is not a member.
+	ClientOnly bool
 }
 
 // Engine runs the queues of one node.
 type Engine struct {
+	hiddenPools
+
 	env       *executor.Env
 	durables  *durable.Engine
 	volatiles *volatile.Engine
@@ -80,8 +89,9 @@ func NewEngine(cfg EngineConfig) *Engine {
 	}
 	e := &Engine{
 		env:        executor.NewEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
-		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clientOnly: cfg.ClientOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
+		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clientOnly: hidden.Of(&cfg.hiddenRole).ClientOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
 	}
+	hidden.Of(&e.hiddenPools).engine = e
 	e.durables = durable.NewEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().Settings)
 	e.durables.Remote = cfg.SubmitOnly
 	e.volatiles = volatile.NewEngine(e.env, e.warnOfOtherMode)

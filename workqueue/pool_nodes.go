@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 )
 
@@ -16,10 +17,15 @@ import (
 // poolNodesWait is short, because a member that has just failed delays the caller by this much.
 const poolNodesWait = 250 * time.Millisecond
 
-// PoolNodes returns the sorted names of the members that handle a queue with a [Pool]. It is for this
-// module's tools. It asks every member, and leaves out those that do not answer promptly.
-func (e *Engine) PoolNodes(ctx context.Context, queue string) (nodes []string) {
-	for _, row := range e.askMembers(ctx, queue, poolNodesWait) {
+// hiddenPools is embedded in Engine for sagas and this module's tools.
+type hiddenPools = hidden.Field[poolFinder]
+
+type poolFinder struct{ engine *Engine }
+
+// PoolNodes returns the sorted names of the members that handle a queue with a [Pool]. It asks every
+// member, and leaves out those that do not answer promptly.
+func (f *poolFinder) PoolNodes(ctx context.Context, queue string) (nodes []string) {
+	for _, row := range f.engine.askMembers(ctx, queue, poolNodesWait) {
 		if slices.ContainsFunc(row.By, row.marksPool) {
 			nodes = append(nodes, row.From)
 		}
@@ -47,7 +53,9 @@ func (s Steals) marksPool(n NodeLoad) bool { return n.Node == s.From }
 
 // list is [durable.Queue.List], except that a task which waits for a pool has the reason WaitBusy.
 func (q *Queue[T]) list(ctx context.Context, d *durable.Queue, f Filter, each func(TaskInfo) bool) error {
-	pooled := sync.OnceValue(func() bool { return q.executor.Pooled() || len(q.engine.PoolNodes(ctx, q.name)) > 0 })
+	pooled := sync.OnceValue(func() bool {
+		return q.executor.Pooled() || len(hidden.Of(&q.engine.hiddenPools).PoolNodes(ctx, q.name)) > 0
+	})
 	return d.List(ctx, f, func(t *command.TaskInfo) bool {
 		if w := &t.Details.Wait; w.Reason == command.WaitNoWorker && pooled() {
 			w.Reason = command.WaitBusy

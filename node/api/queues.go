@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -20,7 +21,9 @@ type engine struct{ *workqueue.Engine }
 func (e engine) Queues() *workqueue.Engine { return e.Engine }
 
 func (h *Handler) newEngine(l workqueue.Ledger) engine {
-	return engine{workqueue.NewEngine(workqueue.EngineConfig{Ledger: l, Peers: ledger.NoPeers(h.name), Labels: h.host.TaskLabels, Logger: h.log, ClientOnly: h.host.Observer})}
+	cfg := workqueue.EngineConfig{Ledger: l, Peers: ledger.NoPeers(h.name), Labels: h.host.TaskLabels, Logger: h.log}
+	hidden.Of(&cfg).ClientOnly = h.host.Observer
+	return engine{workqueue.NewEngine(cfg)}
 }
 
 // producers has an engine for each queue that is in use, so that concurrent calls share commits and a watch.

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -96,7 +97,7 @@ func (s *store) stats(ctx context.Context) (q command.QueueStats, err error) {
 		err = decodeAnswer(res, &q)
 	}
 	if err == nil && len(q.Workers) == 0 && q.Ready+q.Scheduled+q.Retry > 0 { // the table omits workers that wait for a pool
-		for _, node := range s.host.Queues().PoolNodes(ctx, Prefix+s.name) {
+		for _, node := range hidden.Of(s.host.Queues()).PoolNodes(ctx, Prefix+s.name) {
 			q.Workers = append(q.Workers, command.WorkerLoad{Node: node})
 		}
 	}

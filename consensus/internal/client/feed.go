@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -166,7 +167,7 @@ func (f *feed) busyFor() time.Duration {
 	if f.stream == nil {
 		return 0
 	}
-	last := f.stream.LastRead()
+	last := hidden.Of(f.stream).LastRead()
 	if last.After(f.framed) { // inside a frame
 		return protocol.MarkTimeout - time.Since(last)
 	}

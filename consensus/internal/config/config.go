@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -48,10 +49,6 @@ type Config struct {
 	// OnLeader is called with the Leader and Term of Status when they may have changed, by one
 	// goroutine and not after Close. It must not block. Default nil.
 	OnLeader func(name string, term uint64)
-
-	// OnDeadDropped is called on the leader when a limit has dropped n dead tasks, and with 0 when
-	// one is near. It must not block. Default nil.
-	OnDeadDropped func(queue string, n uint64)
 
 	// Expect is the number of nodes that bootstrap a cluster together; 0 only joins. It must be the
 	// same on all of them. If more than that are in sight all must agree, and more than half
@@ -118,6 +115,17 @@ type Config struct {
 
 	// Logger receives what happens. Default slog.Default().
 	Logger *slog.Logger
+
+	hiddenHooks
+}
+
+// hiddenHooks keeps further callbacks out of the API, because package consensus publishes Config.
+type hiddenHooks = hidden.Field[hooks]
+
+type hooks struct {
+	// OnDeadDropped is called on the leader when a limit has dropped n dead tasks, and with 0 when
+	// one is near. It must not block. Default nil.
+	OnDeadDropped func(queue string, n uint64)
 }
 
 // Pace is the timing of the replica. Shorter times replace a dead leader sooner, and a slow one

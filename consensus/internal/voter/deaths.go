@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
 )
 
@@ -20,8 +21,8 @@ func (v *Voter) logDeaths(out *command.Outcome) {
 		start = v.deaths.Add(deathlog.Death{Queue: d.Queue, Task: id, Attempt: int(d.Attempts), Cause: d.Cause, Err: d.Err}) || start
 	}
 	for _, l := range out.DeadLimits {
-		if v.cfg.OnDeadDropped != nil {
-			v.cfg.OnDeadDropped(l.Queue, l.Dropped)
+		if report := hidden.Of(v.cfg).OnDeadDropped; report != nil {
+			report(l.Queue, l.Dropped)
 		}
 		start = v.deaths.AddLimit(l.Queue, l.Limit, "raise the limit with Admin.SetLimit, or redrive the dead tasks; purge those that are no longer needed", l.Dropped) || start
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/operator"
@@ -231,7 +232,7 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 		if unusable := a.members.SeedError(); unusable != nil && len(a.members.Seeds()) == 0 && (ctx.Err() != nil || !a.given("timeout")) {
 			return withExit(exitUnavailable, unusable)
 		}
-		if full := a.wire.ClientLimit(); full != nil && ctx.Err() != nil {
+		if full := hidden.Of(a.wire).ClientLimit(); full != nil && ctx.Err() != nil {
 			return withExit(exitUnavailable, full)
 		}
 		if ctx.Err() != nil {

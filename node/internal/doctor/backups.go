@@ -95,7 +95,7 @@ func (e *examination) checkBackups() {
 			e.report(Error, "backup_undecodable", "Keep the nodes running and keep all backups. This is a bug in clatter: report it with that node's log.",
 				"%s cannot decode the backup %s, which it has written, so a new cluster could not restore it.", v.name, display.Quote(v.Backups.Undecodable))
 		} else if v.Backups.Err != "" {
-			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.", "%s cannot use the backup store: %s.", v.name, hidden(v.Backups.Err))
+			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.", "%s cannot use the backup store: %s.", v.name, sensitive(v.Backups.Err))
 		}
 		if v.Backups.StandsIn {
 			e.report(Warning, "backup_overdue", "Check the leader's log and its access to the store. Until that is fixed, move the leadership to a node that can use the store.",
@@ -105,7 +105,7 @@ func (e *examination) checkBackups() {
 	if why := e.conflict(); why != "" {
 		e.report(Warning, "backup_conflict", "Keep the nodes running, and inspect those backups first. "+
 			"If their cluster has stopped for good and you do not want its state, move them out of the folder. After a recovery from a file, move the whole old folder away.",
-			"Two clusters have used the backup store: %s.", hidden(why))
+			"Two clusters have used the backup store: %s.", sensitive(why))
 	}
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld

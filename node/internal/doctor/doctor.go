@@ -95,7 +95,7 @@ func (d *Doctor) read(ctx context.Context, e *examination, subjects []subject) {
 		if errors.Is(err, consensus.ErrDenied) {
 			denied = append(denied, subjects[i].name)
 		} else if err != nil {
-			e.report(Note, "unchecked", "Allow more time, as with 'clatter doctor --timeout 5m'.", "Not all %s were checked: %s.", subjects[i].name, hidden(err.Error()))
+			e.report(Note, "unchecked", "Allow more time, as with 'clatter doctor --timeout 5m'.", "Not all %s were checked: %s.", subjects[i].name, sensitive(err.Error()))
 		}
 	}
 	if len(denied) > 0 {

@@ -122,8 +122,8 @@ func (e *examination) diagnose() []Finding {
 	return shown
 }
 
-// hidden is an argument of report that Finding.Public leaves out.
-type hidden string
+// sensitive is an argument of report that Finding.Public leaves out.
+type sensitive string
 
 func (e *examination) report(s Severity, check, action, problem string, args ...any) {
 	e.reportOn("", s, check, action, problem, args...)
@@ -133,7 +133,7 @@ func (e *examination) report(s Severity, check, action, problem string, args ...
 func (e *examination) reportOn(subject string, s Severity, check, action, problem string, args ...any) {
 	public := slices.Clone(args)
 	for i, arg := range args {
-		if _, ok := arg.(hidden); ok {
+		if _, ok := arg.(sensitive); ok {
 			public[i] = "(hidden)"
 		}
 	}

@@ -51,7 +51,7 @@ func (e *examination) checkLocks() {
 		subject, kind, name, action := l.Name, "", any(display.Quote(l.Name)), "Check whether the holder is stuck."
 		switch {
 		case strings.HasPrefix(l.Name, once.Prefix): // the rest is an idempotency key
-			subject, name = "", hidden(display.Quote(l.Name))
+			subject, name = "", sensitive(display.Quote(l.Name))
 		case l.Permits > 0: // a lock may have the same name
 			kind = "semaphore"
 			action += " If so, " + Command("locks revoke --semaphore", l.Name) + " takes the permits from all holders."

@@ -22,7 +22,7 @@ func (e *examination) checkNodes() {
 			e.report(Warning, "unreachable", e.unreachableAdvice(v.name),
 				"%s is listed as alive, but does not answer this command.", v.name)
 		case v.Err != "":
-			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, hidden(v.Err))
+			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, sensitive(v.Err))
 		case v.Raft.DiskFull:
 			e.report(Error, "disk_full", "Free space there, or raise the quota. Leave the files in its data directory alone. The node continues by itself, and nothing is lost.",
 				"The disk of %s is full, so its writes wait%s.", v.name, strings.TrimSuffix(": "+v.Raft.StorageBlocked, ": "))

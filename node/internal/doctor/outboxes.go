@@ -34,10 +34,10 @@ func (e *examination) checkOutboxes() {
 				"No node has reported on a table of outbox %s for %s. It had %s then.", name, display.Duration(silent), rows)
 		case s.Unreadable:
 			e.report(Warning, "outbox_unreadable", "Check that database, and the connection to it. Relaying continues by itself.",
-				"%s cannot read the table of outbox %s: %s.", display.Name(s.Node), name, hidden(display.Text(s.Err)))
+				"%s cannot read the table of outbox %s: %s.", display.Name(s.Node), name, sensitive(display.Text(s.Err)))
 		case late && s.Err != "":
 			e.report(Warning, "outbox_backlog", "Fix that cause, and relaying continues by itself.",
-				"Outbox %s has %s, the oldest for %s: %s.", name, rows, display.Duration(waited), hidden(display.Text(s.Err)))
+				"Outbox %s has %s, the oldest for %s: %s.", name, rows, display.Duration(waited), sensitive(display.Text(s.Err)))
 		case late:
 			e.report(Warning, "outbox_backlog", "Check that some node calls Outbox.Run.", "Outbox %s has %s, the oldest for %s.", name, rows, display.Duration(waited))
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
@@ -38,7 +39,7 @@ func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 	for _, q := range queues {
 		if q.Undecodable > 0 || q.Oldest > longWait {
 			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
-			pooled := q.Running == 0 && q.Workers > 0 && len(d.node.Queues().PoolNodes(ctx, q.Name)) > 0
+			pooled := q.Running == 0 && q.Workers > 0 && len(hidden.Of(d.node.Queues()).PoolNodes(ctx, q.Name)) > 0
 			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks, pooled: pooled}
 		}
 	}

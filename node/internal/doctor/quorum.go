@@ -17,11 +17,11 @@ func (e *examination) checkQuorum() {
 	}
 	if v := e.restorer(); v != nil {
 		e.report(Error, "restore", "Read the log of that node, and delete no files from the store. The cluster continues by itself once the cause is fixed.",
-			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, hidden(cmp.Or(v.Backups.Err, "the restore is under way")))
+			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, sensitive(cmp.Or(v.Backups.Err, "the restore is under way")))
 		return
 	}
 	if why := e.suspension(); why != "" {
-		e.report(Error, "claim", e.suspensionAdvice(why), "All calls wait: %s.", hidden(why))
+		e.report(Error, "claim", e.suspensionAdvice(why), "All calls wait: %s.", sensitive(why))
 		return
 	}
 	says, led := "", ""

@@ -31,7 +31,7 @@ func (e *examination) checkShards() {
 		if n := g.States[shard.Failing]; n > 0 {
 			s := first(shard.Failing)
 			e.reportOn(g.Name, Warning, "shards_failing", Command("shards show --state failing", g.Name)+" lists the errors. Fix their cause; the shards are retried.",
-				"Shard group %s has %s. %s on %s says: %s.", name, display.Count(n, "failing shard"), display.Quote(s.Name), s.Reporter, hidden(s.Error))
+				"Shard group %s has %s. %s on %s says: %s.", name, display.Count(n, "failing shard"), display.Quote(s.Name), s.Reporter, sensitive(s.Error))
 		}
 		if n := g.States[shard.Stuck]; n > 0 {
 			s := first(shard.Stuck)

@@ -54,7 +54,7 @@ func (e *examination) checkLostBranches(name string, s twophase.Status) {
 func (e *examination) checkRecovery(name string, s twophase.Status) {
 	for _, u := range s.Report.Unreachable {
 		e.report(Warning, "twophase_unreachable", "Check that database, and the connection to it from the recoverer. Recovery continues by itself.",
-			"The recoverer of the two-phase coordinator %s on %s cannot examine participant %s: %s.", name, s.Recoverer, display.Quote(u.Participant), hidden(u.Err))
+			"The recoverer of the two-phase coordinator %s on %s cannot examine participant %s: %s.", name, s.Recoverer, display.Quote(u.Participant), sensitive(u.Err))
 	}
 	for _, b := range s.Report.InDoubt {
 		switch {
@@ -66,7 +66,7 @@ func (e *examination) checkRecovery(name string, s twophase.Status) {
 				"Branch %s of the two-phase coordinator %s is prepared at %s, and its decision is no longer known. A failover may have brought it back.", display.Name(string(b.ID)), name, display.Quote(b.Participant))
 		case b.Err != "":
 			e.report(Warning, "twophase_in_doubt", "Fix that cause, and recovery finishes the branch by itself. 'clatter twophase' lists the branches.",
-				"A branch of the two-phase coordinator %s is in doubt at %s, and cannot be finished: %s.", name, display.Quote(b.Participant), hidden(b.Err))
+				"A branch of the two-phase coordinator %s is in doubt at %s, and cannot be finished: %s.", name, display.Quote(b.Participant), sensitive(b.Err))
 		}
 	}
 	oldest := slices.IndexFunc(s.Decided, func(d twophase.Decided) bool { return len(d.Lost) == 0 })

@@ -6,9 +6,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 )
 
-// The task table does not list a worker that waits for its pool; see [workqueue.Engine.PoolNodes].
+// The task table does not list a worker that waits for its pool; see workqueue/pool_nodes.go.
 
 const (
 	poolLookups    = 16              // queues that are asked about at once
@@ -26,7 +27,7 @@ func (in *Inspector) countPoolNodes(ctx context.Context, all []Queue) {
 		if q := &all[i]; q.seemsUnattended() && ctx.Err() == nil {
 			running <- struct{}{}
 			lookups.Go(func() {
-				q.Workers = len(in.engine.PoolNodes(ctx, q.Name))
+				q.Workers = len(hidden.Of(in.engine).PoolNodes(ctx, q.Name))
 				<-running
 			})
 		}
@@ -38,7 +39,7 @@ func (q *Queue) seemsUnattended() bool { return q.Workers == 0 && q.Ready > 0 }
 // taskReader returns taskOf for one queue, except that a task which waits for a pool has the reason
 // WaitBusy. It asks the members at most once.
 func (in *Inspector) taskReader(ctx context.Context, queue string) func(*command.TaskInfo) Task {
-	pooled := sync.OnceValue(func() bool { return len(in.engine.PoolNodes(ctx, queue)) > 0 })
+	pooled := sync.OnceValue(func() bool { return len(hidden.Of(in.engine).PoolNodes(ctx, queue)) > 0 })
 	return func(m *command.TaskInfo) Task {
 		if w := &m.Details.Wait; w.Reason == command.WaitNoWorker && pooled() {
 			w.Reason = command.WaitBusy

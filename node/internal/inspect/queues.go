@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -188,7 +189,7 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 		d.Nodes = append(d.Nodes, Worker{Node: n.Node, Running: n.Running, Wants: n.Wants})
 	}
 	if d.seemsUnattended() {
-		for _, node := range in.engine.PoolNodes(ctx, name) {
+		for _, node := range hidden.Of(in.engine).PoolNodes(ctx, name) {
 			d.Nodes = append(d.Nodes, Worker{Node: node})
 		}
 		d.Workers = len(d.Nodes)
