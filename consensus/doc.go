@@ -16,7 +16,9 @@
 //		n, err = consensus.Retry[int64](newCtx, err)
 //	}
 //
-// Applications need only the errors, Retry and [Guarded].
-// The other names are wiring for package node and the primitives. docs/protocol.md in the
-// repository states the guarantees and what they assume.
+// Applications need only the errors, Retry, [AnyAge] and [Guarded]. Package [outcome] documents the
+// fields and methods of the error types. The deprecated names are wiring for package node and the
+// primitives, and keep working. The [protocol] states the guarantees and what they assume.
+//
+// [protocol]: https://github.com/clatter-go/clatter/blob/main/docs/protocol.md
 package consensus

@@ -7,14 +7,20 @@ import (
 )
 
 // NewUnknownError is for primitives: Retry calls ask for the call's result.
+//
+// Deprecated: This is internal wiring. Use [Retry] with the error that a call returned.
 func NewUnknownError(cause error, ask func(ctx context.Context) (any, error)) *UnknownError {
 	return internal.NewUnknownError(cause, ask)
 }
 
 // Undone is for primitives: the call is being undone. Retry returns after.
+//
+// Deprecated: This is internal wiring. Use [Retry] with the error that a call returned.
 func Undone(cause, after error) *UnknownError { return internal.Undone(cause, after) }
 
 // OutcomeLost is for primitives: the outcome can never be known.
+//
+// Deprecated: This is internal wiring. Use [Retry] with the error that a call returned.
 func OutcomeLost(why error) *UnknownError { return internal.OutcomeLost(why) }
 
 // Retry resends the command of the call that returned err, and returns what that call would have

@@ -36,4 +36,6 @@ var (
 )
 
 // NothingDone is for primitives: it makes err match [ErrNoQuorum].
+//
+// Deprecated: This is internal wiring. Wrap [ErrNoQuorum] with fmt.Errorf instead.
 func NothingDone(err error) error { return internal.NothingDone(err) }

@@ -54,9 +54,10 @@ func (a *Admin) Sessions(ctx context.Context) iter.Seq2[session.Info, error] {
 	return a.node.sessions.Sessions(ctx)
 }
 
-// CloseSession ends a session of any node, for what its owner does not do. The owner is told,
-// and what the session holds is free when what runs under it has returned, and in any case when
-// its lease has run out. See [session.Keeper.CloseSession].
+// CloseSession ends a session of any node. Its owner is told, and finds a [session.EndedError] with the reason,
+// of at most 256 bytes, as the cause. What the session holds is free when the functions that run under it have
+// returned, and at the latest when its lease has run out. Lock delays follow, as after an expiry. Nil means that
+// the session will end, not that it has. The error is [session.ErrNotFound] if there is no such session.
 func (a *Admin) CloseSession(ctx context.Context, id session.ID, reason string) error {
 	return a.node.sessions.CloseSession(ctx, id, reason)
 }

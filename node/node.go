@@ -466,19 +466,25 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	return Status(n.engine.Status()), nil
 }
 
-// Mutex returns the lock of that name.
+// Mutex returns the lock of that name. The name of a lock, like that of the other primitives, is 1 to 256 bytes
+// of UTF-8 without control characters. Nothing is sent until the lock is used.
 func (n *Node) Mutex(name string) *lock.Mutex { return lock.New(n.sessions, name) }
 
 // RWMutex returns the lock of that name, for readers and writers. It is the same lock as
 // that of Mutex.
 func (n *Node) RWMutex(name string) *lock.RWMutex { return lock.NewRW(n.sessions, name) }
 
-// Semaphore returns the semaphore of that name, with so many permits.
+// Semaphore returns the semaphore of that name, with 1 to [lock.MaxPermits] permits. The first use in the
+// cluster decides their number. Later uses must give the same one, or the one that [lock.Semaphore.Resize] has
+// set.
 func (n *Node) Semaphore(name string, permits int) *lock.Semaphore {
 	return lock.NewSemaphore(n.sessions, name, permits)
 }
 
-// LockAll takes all locks or none, in one step; see [lock.All].
+// LockAll takes all of the locks for writing, or none, in one step. It waits in the queue of each, and is
+// granted when it is first in all of them and all are free, so such calls never deadlock with each other,
+// whatever the order of their names. A repeated name counts once. [lock.Hold.Tokens] has a token for each name.
+// The errors are those of [lock.Mutex.Lock].
 func (n *Node) LockAll(ctx context.Context, names []string, opts ...lock.Option) (*lock.Hold, error) {
 	return lock.All(ctx, n.sessions, names, opts...)
 }
@@ -489,7 +495,18 @@ func (n *Node) Election(name string) *election.Election { return election.New(n.
 // KV returns the store below prefix.
 func (n *Node) KV(prefix string) *kv.KV { return kv.New(n.sessions, prefix) }
 
-// Fence returns the fence that the cluster keeps, for resources that cannot store a token.
+// Fence returns the fence that the cluster keeps, for resources that cannot store a token. It remembers each
+// resource until [lock.DeleteFence]. The default limit is 1 000 000 resources, and one more is
+// [consensus.ErrOverloaded].
+//
+// Admit costs one commit, and Run two. A larger token from any node waits until the function of Run has
+// returned, or the session of its node has ended; the function's context ends before that. Run therefore
+// excludes as a lock does, and returns [lock.ErrLost] if the function went on for too long. Unlike a lock, it
+// also waits for a function that ignores the loss of its lock, and refuses a holder that wakes up late. It does
+// not detect deadlocks.
+//
+// Without a quorum, both wait until their context ends. They then return [consensus.ErrNoQuorum], or
+// [consensus.ErrUnknown] if the token may already count, and can be called again.
 func (n *Node) Fence() lock.Fence { return lock.NewFence(n.sessions) }
 
 // Counter returns the counter of that name.
@@ -501,12 +518,15 @@ func (n *Node) Limiter(name string, l limit.Limit) *limit.Limiter {
 	return limit.New(n.sessions, &n.leases, name, l)
 }
 
-// Latch returns the latch of that name, which opens after so many counts.
+// Latch returns the latch of that name, which opens after count calls of CountDown and stays open until it is
+// deleted. count is at least 1. The first CountDown in the cluster decides it, and a different one is then a
+// [*barrier.MismatchError].
 func (n *Node) Latch(name string, count int) *barrier.Latch {
 	return barrier.NewLatch(n.sessions, name, count)
 }
 
-// Barrier returns the barrier of that name, at which so many meet.
+// Barrier returns the barrier of that name, at which 1 to 1000 parties meet. The first use in the cluster
+// decides their number, and a different one is a [*barrier.MismatchError] until the barrier is deleted.
 func (n *Node) Barrier(name string, parties int) *barrier.Barrier {
 	return barrier.New(n.sessions, &n.places, name, parties)
 }
@@ -518,14 +538,28 @@ func (n *Node) Session(ctx context.Context, ttl time.Duration, opts ...session.O
 	return n.sessions.Session(ctx, ttl, opts...)
 }
 
-// Resume makes this node the owner of a session that an earlier process had, of this node or
-// of another one, with all its locks: see [session.Keeper.Resume].
+// Resume makes this node the owner of a session that an earlier process had, on this node or another, so that a
+// restarted program keeps its locks. Each lock gets its next token. Lock, Campaign and similar calls with this
+// session return what it already holds, if they ask as before. What is not asked for within a TTL is released.
+//
+// The cluster refuses the earlier process from now on, and Resume returns once that process can no longer
+// consider the session valid. That is at once if it has called [session.Session.Suspend] or ran on the same data
+// directory. Otherwise it takes up to 1.1 TTL, and longer if leaders changed. The session is renewed meanwhile.
+//
+// The error is [session.ErrNotFound] if the session has ended, or if the ID or the secret is wrong; open a new
+// session then. If ctx ends first, it is [consensus.ErrNoQuorum] if nothing has happened, and otherwise a
+// [consensus.UnknownError] whose Retry resumes the session.
 func (n *Node) Resume(ctx context.Context, id session.ID, secret []byte, opts ...session.Option) (*session.Session, error) {
 	return n.sessions.Resume(ctx, id, secret, opts...)
 }
 
 // Consensus is for packages that build primitives on a node.
+//
+// Deprecated: This is internal wiring. Use the primitives that the node returns, such as [Node.Mutex] and
+// [Node.KV].
 func (n *Node) Consensus() *consensus.Client { return n.engine.Client() }
 
 // Queues is for package workqueue.
+//
+// Deprecated: This is internal wiring. Pass the node to [workqueue.Open].
 func (n *Node) Queues() *workqueue.Engine { return n.queues }

@@ -27,8 +27,7 @@
 //
 // A [Queue] is safe for concurrent use, and a [Task] belongs to its handler. Handlers run on the
 // goroutines of their Handle call. Package [queuetype] documents the fields of [Result], [Stats] and
-// the other data types. [Engine], [EngineConfig], [Ledger], [Claimer], [Peers] and [Peer] connect
-// this package to package node; applications do not need them.
+// the other data types. The deprecated names connect this package to package node, and keep working.
 //
 // # Durable and volatile queues
 //

@@ -20,6 +20,8 @@ const stopTime = 10 * time.Second
 // told to stop half way to it at the latest, or 10 s before it if that is later. Drain returns when
 // all that is done or ctx ends. Queues cannot be opened afterwards, and volatile tasks submitted on
 // this node that are not finished go with it.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (e *Engine) Drain(ctx context.Context) error {
 	e.env.Sealed.Store(true)
 	interrupt := ctx
@@ -48,6 +50,8 @@ func (e *Engine) Drain(ctx context.Context) error {
 // can still be opened and submitted to. Running handlers are told to stop after their
 // [Workers].Drain or when interrupt ends, whichever is first. told is closed when every handler has
 // returned or was told to stop, and returned when every handler has returned.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (e *Engine) StopWorkers(interrupt context.Context) (told, returned <-chan struct{}) {
 	return e.env.StopWorkers(interrupt), e.env.HandlersDone()
 }
@@ -55,6 +59,8 @@ func (e *Engine) StopWorkers(interrupt context.Context) (told, returned <-chan s
 // HandBack is the second half of Drain, for package node. It waits until the end of every attempt is
 // reported, and closes the claims. It does not wait for handlers: the task of one that still runs
 // is kept from other nodes for a Lease, and the error says so.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (e *Engine) HandBack(ctx context.Context) error {
 	e.mu.Lock()
 	queues := slices.Collect(maps.Values(e.queues))
@@ -92,6 +98,8 @@ func (e *Engine) HandBack(ctx context.Context) error {
 // exist only on this node. It gives up when ctx ends, 30 s after the drain began if ctx has no
 // deadline, or when no other node has had one of them for a second plus an allowance for
 // scheduling delay.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (e *Engine) FinishVolatile(ctx context.Context) {
 	e.env.Sealed.Store(true)
 	began, _ := e.env.DrainingSince()

@@ -18,6 +18,8 @@ import (
 )
 
 // EngineConfig is what an Engine is made of.
+//
+// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 type EngineConfig struct {
 	Ledger Ledger
 	Peers  Peers
@@ -44,6 +46,8 @@ type role struct {
 }
 
 // Engine runs the queues of one node.
+//
+// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 type Engine struct {
 	hiddenPools
 
@@ -79,6 +83,8 @@ type openQueue struct {
 }
 
 // NewEngine starts the engine of a node. Close ends it.
+//
+// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 func NewEngine(cfg EngineConfig) *Engine {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -185,6 +191,8 @@ const patience = time.Second
 // [consensus.ErrClosed], what they had is reported to nobody, and every call
 // returns. Handlers that ignore their ctx are left behind after a second. It may be
 // called again.
+//
+// Deprecated: This is internal wiring. Use node.Node.Close.
 func (e *Engine) Close() error {
 	e.env.Close()
 	e.mu.Lock()

@@ -31,6 +31,8 @@ func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
 }
 
 // Steals is [Queue.Steals] for tools: the queue need not be open on this node, and is not opened.
+//
+// Deprecated: This is internal wiring. Use [Queue.Steals].
 func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 	rows := e.askMembers(ctx, queue, steal.RequestTimeout)
 	for i, row := range rows {

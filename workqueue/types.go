@@ -48,12 +48,20 @@ type (
 // These types connect an [Engine] to its node. Applications do not use them.
 type (
 	// Ledger is the replicated task table, as durable queues use it.
+	//
+	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 	Ledger = executor.Ledger
 	// Claimer is a session under which a node claims tasks.
+	//
+	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 	Claimer = executor.Claimer
 	// Peers is membership and transport, as work stealing uses them.
+	//
+	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 	Peers = executor.Peers
 	// Peer is a member of the cluster: its Name, Boot and Zone, and whether it is Alive.
+	//
+	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
 	Peer = executor.Peer
 )
 

@@ -32,6 +32,8 @@ type Barrier struct {
 // New returns the barrier of that name: UTF-8 without control characters, 1 to 256 bytes.
 // places are those of its node. parties is 1 to 1000, and the first use in the cluster decides
 // it; another one is a [*MismatchError] until [Barrier.Delete].
+//
+// Deprecated: This is internal wiring. Use node.Node.Barrier.
 func New(k *session.Keeper, places *Places, name string, parties int) *Barrier {
 	return &Barrier{keeper: k, kv: below(k, "barrier", name), places: places, name: name, parties: parties}
 }
@@ -318,6 +320,8 @@ func (b *Barrier) alone(ctx context.Context, g generation) error {
 }
 
 // Places are where the participants of a node are inside. The zero value has none.
+//
+// Deprecated: This is internal wiring. Use node.Node.Barrier.
 type Places struct {
 	mu     sync.Mutex // guards what follows
 	inside map[string][]place

@@ -58,6 +58,8 @@ type Latch struct {
 // NewLatch returns the latch of that name: UTF-8 without control characters, 1 to 256 bytes.
 // count is 1 or more, and the first CountDown in the cluster decides it; another one is a
 // [*MismatchError] after that. An open latch stays open until [Latch.Delete].
+//
+// Deprecated: This is internal wiring. Use node.Node.Latch.
 func NewLatch(k *session.Keeper, name string, count int) *Latch {
 	return &Latch{kv: below(k, "latch", name), name: name, count: count}
 }

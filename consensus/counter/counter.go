@@ -41,6 +41,8 @@ type Counter struct {
 
 // New returns the counter of that name: UTF-8 without control characters, 1 to 256
 // bytes. ids are those of its node. Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.Counter.
 func New(k *session.Keeper, ids *IDs, name string) *Counter {
 	return &Counter{keeper: k, ids: ids, name: name}
 }

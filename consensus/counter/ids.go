@@ -18,6 +18,8 @@ const (
 // IDs are the blocks of ids that a node has reserved, by name. All handles of a counter draw
 // from them, so that a handle for each call costs no command for each id. The zero value has
 // none. What is left of them when the node ends is never used.
+//
+// Deprecated: This is internal wiring. Use node.Node.Counter.
 type IDs struct {
 	mu     sync.Mutex // guards what follows
 	blocks map[string]*block

@@ -30,6 +30,8 @@ type Election struct {
 
 // New returns the election of that name: UTF-8 without control characters, 1 to
 // 256 bytes. Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.Election.
 func New(k *session.Keeper, name string) *Election { return &Election{keeper: k, name: name} }
 
 // Leader is who leads.

@@ -25,6 +25,8 @@ type Info struct {
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
+//
+// Deprecated: This is internal wiring. Use node.Admin.Elections.
 func InfoOf(l *command.LockInfo) Info {
 	all := lock.InfoOf(l)
 	info := Info{

@@ -10,10 +10,14 @@ import (
 )
 
 // KeeperOf returns the keeper that was passed to [New]. It is for packages that build on a store.
+//
+// Deprecated: This is internal wiring. Use the node.Node that returned the store.
 func KeeperOf(k *KV) *session.Keeper { return k.keeper }
 
 // Check is a dry run of [KV.Txn]: it runs fn and tests the [IfRev] and [IfAbsent] conditions of its
 // writes, but writes nothing. A failed condition is [ErrConflict]. Guards are not tested.
+//
+// Deprecated: This is internal wiring. Use [KV.Txn], which tests the same conditions when it commits.
 func Check(ctx context.Context, k *KV, fn func(*Tx) error) error {
 	if err := k.check(); err != nil {
 		return fmt.Errorf("check a transaction: %w", err)

@@ -32,9 +32,8 @@
 //     [KV.Touch] extends it, and [KeepTTL] keeps it during a write.
 //   - [KV.Watch] and [KV.WatchKey] report changes, and [KV.View] keeps a local copy of a prefix current.
 //
-// A [KV] is safe for concurrent use, and a [Tx] belongs to its function. [KeeperOf], [Check], [Within],
-// [HoldTasks], [OnceKeyOf] and [Submission] are for packages that build on the store; applications do
-// not need them.
+// A [KV] is safe for concurrent use, and a [Tx] belongs to its function. The deprecated names are
+// wiring for packages that build on the store, and keep working.
 //
 // # Order
 //

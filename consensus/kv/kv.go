@@ -53,6 +53,8 @@ type KV struct {
 }
 
 // New returns the store below prefix. Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.KV.
 func New(k *session.Keeper, prefix string) *KV { return &KV{keeper: k, prefix: prefix} }
 
 // Compact makes the cluster forget history up to and with rev: that of all keys, below

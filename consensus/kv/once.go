@@ -28,6 +28,8 @@ func OnceKey(id string) Once { return Once{id: id} }
 
 // OnceKeyOf is [OnceKey] for a transaction whose repeats must have the same digest, or else fail with
 // [consensus.ErrKeyTaken]. It is for packages that build on a store.
+//
+// Deprecated: This is internal wiring. Use [OnceKey].
 func OnceKeyOf(id string, digest []byte) TxnOption { return Once{id, string(digest)} }
 
 func (o Once) put(w *write)   { w.once = &o }

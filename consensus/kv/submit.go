@@ -13,6 +13,8 @@ import (
 
 // Submission is a task that goes with a transaction. It is for package workqueue, whose InTx
 // makes them.
+//
+// Deprecated: This is internal wiring. Use workqueue.InTx.
 type Submission struct {
 	Queue string
 	Task  command.TaskSpec
@@ -32,6 +34,8 @@ const maxCarried = 256 << 10
 
 // Submit adds a task to what the transaction commits: it is submitted when that is, and not
 // otherwise.
+//
+// Deprecated: This is internal wiring. Use workqueue.InTx.
 func (tx *Tx) Submit(s Submission) {
 	s.made = time.Now()
 	if n := len(s.Task.Carry); tx.carried+n <= maxCarried {
@@ -45,6 +49,8 @@ func (tx *Tx) Submit(s Submission) {
 // HoldTasks makes the tasks that tx has so far wait until the key of its last write is deleted, and
 // reports whether there are any. That write must be a Put without a lifetime. It is for packages
 // that build on a store, and needs cluster version 3.
+//
+// Deprecated: This is internal wiring. Use workqueue.InTx.
 func HoldTasks(tx *Tx) (bool, error) {
 	if tx == nil || len(tx.tasks) == 0 {
 		return false, nil

@@ -119,6 +119,8 @@ func pause(l *command.Limit) time.Duration {
 
 // Leases are what a node has leased of all limiters. All that are made on a node share them,
 // so that a [Limiter] for each call costs nothing more. The zero value has none.
+//
+// Deprecated: This is internal wiring. Use node.Node.Limiter.
 type Leases struct {
 	mu         sync.Mutex // guards what follows, and each lease
 	young, old map[bucket]*lease

@@ -27,6 +27,8 @@ type Limiter struct {
 // leases are those of its node. The first use in the cluster decides what its limit is. After
 // that, l.OnMismatch says what a Limiter with another limit does.
 // Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.Limiter.
 func New(k *session.Keeper, leases *Leases, name string, l Limit) *Limiter {
 	m := &Limiter{keeper: k, leases: leases, name: name, limit: l.withDefaults()}
 	if m.terms, m.wrong = m.limit.terms(); m.wrong == nil {

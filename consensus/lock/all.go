@@ -18,6 +18,8 @@ const maxNames = 128
 // such calls, with whatever names in whatever order, never block one another for ever.
 // Names that are there twice count once. The hold has a token for each name, see
 // [Hold.Tokens]. Errors as [Mutex.Lock].
+//
+// Deprecated: This is internal wiring. Use node.Node.LockAll.
 func All(ctx context.Context, k *session.Keeper, names []string, opts ...Option) (*Hold, error) {
 	what := fmt.Sprintf("lock %.8q", names[:min(len(names), maxNames)])
 	r, err := ask(opts)

@@ -26,6 +26,8 @@ import (
 //
 // Without a quorum both wait until ctx ends: [consensus.ErrNoQuorum], or
 // [consensus.ErrUnknown] if the token may count already. Either may be called again.
+//
+// Deprecated: This is internal wiring. Use node.Node.Fence.
 func NewFence(k *session.Keeper) Fence { return &clusterFence{keeper: k} }
 
 // clusterFence keeps its tokens in the replicated state. A run is a hold there: it ends

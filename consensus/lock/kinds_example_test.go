@@ -64,7 +64,7 @@ func ExampleSemaphore() {
 
 // Two transfers between the same accounts, in whatever direction, never wait for one another
 // for ever.
-func ExampleAll() {
+func Example_severalLocks() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	n := alone(ctx)

@@ -130,6 +130,8 @@ type Mutex struct {
 
 // New returns the mutex of that name: UTF-8 without control characters, 1 to 256
 // bytes. Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.Mutex.
 func New(k *session.Keeper, name string) *Mutex { return &Mutex{keeper: k, name: name} }
 
 // Option is an option of Lock, TryLock and Do.
@@ -375,6 +377,8 @@ func look(ctx context.Context, k *session.Keeper, space command.Space, kind, nam
 
 // CircleOf makes a DeadlockError of the answer that found the circle. It is for those whose
 // waits are no locks.
+//
+// Deprecated: This is internal wiring. Use errors.As to get the [DeadlockError] of a call.
 func CircleOf(res command.Result) *DeadlockError {
 	var c command.Cycle
 	_ = command.Decode(res.Body, &c) // a cycle that cannot be read is still a deadlock
@@ -386,6 +390,8 @@ func CircleOf(res command.Result) *DeadlockError {
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
+//
+// Deprecated: This is internal wiring. Use [Mutex.Info] or node.Admin.Holds.
 func InfoOf(l *command.LockInfo) Info {
 	return Info{
 		Name: l.Name, Holding: int(l.Held), Waiting: int(l.Waiting), Holders: owners(l.Holders), Waiters: owners(l.Waiters),

@@ -22,6 +22,8 @@ import (
 type RWMutex struct{ Mutex }
 
 // NewRW returns the lock of that name. Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.RWMutex.
 func NewRW(k *session.Keeper, name string) *RWMutex { return &RWMutex{Mutex{keeper: k, name: name}} }
 
 // RLock waits in line until the lock is granted for reading. All that is said of

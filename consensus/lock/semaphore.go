@@ -35,6 +35,8 @@ type Semaphore struct {
 // NewSemaphore returns the semaphore of that name, of 1 to [MaxPermits] permits. The first
 // use in the cluster decides how many there are; after that a Semaphore must say the same,
 // or what [Semaphore.Resize] has made of it. Nothing is sent until it is used.
+//
+// Deprecated: This is internal wiring. Use node.Node.Semaphore.
 func NewSemaphore(k *session.Keeper, name string, permits int) *Semaphore {
 	return &Semaphore{keeper: k, name: name, permits: permits}
 }

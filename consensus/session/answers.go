@@ -15,6 +15,8 @@ import (
 )
 
 // Refused turns an answer that is not OK into an error, which begins with what was asked for.
+//
+// Deprecated: This is internal wiring. Use the errors that the calls of the primitives return.
 func Refused(what string, res command.Result) error {
 	switch res.Code {
 	case command.OK:
@@ -39,6 +41,8 @@ func Refused(what string, res command.Result) error {
 
 // OnRetry gives an unknown outcome what the call makes of its answer, so that Retry
 // returns what the call itself would have returned. Other errors it leaves alone.
+//
+// Deprecated: This is internal wiring. Use [consensus.Retry] with the error of a call.
 func OnRetry[T any](err error, judge func(command.Result) (T, error)) {
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		u.Judge(func(res command.Result) (any, error) { return judge(res) })
@@ -48,6 +52,8 @@ func OnRetry[T any](err error, judge func(command.Result) (T, error)) {
 // Outcome is the error of a call whose answer says only whether it was carried out: that of
 // the way there, or what refused makes of the answer. Without refused it is Refused. If the
 // outcome is unknown, Retry returns the same as the call would have.
+//
+// Deprecated: This is internal wiring. Use [consensus.Retry] with the error of a call.
 func Outcome(what string, res command.Result, err error, refused func(command.Result) error) error {
 	if refused == nil {
 		refused = func(res command.Result) error { return Refused(what, res) }
@@ -61,6 +67,8 @@ func Outcome(what string, res command.Result, err error, refused func(command.Re
 
 // Once names a call that asks for these parts, in this order: the key with a digest of
 // them, so that a repeat is known from another call. An empty id names nothing.
+//
+// Deprecated: This is internal wiring. Use kv.OnceKey or workqueue.OnceKey.
 func Once(id string, parts ...any) command.OnceKey {
 	if id == "" {
 		return command.OnceKey{}
@@ -79,6 +87,8 @@ func Once(id string, parts ...any) command.OnceKey {
 
 // CheckName refuses what nothing may be called, before anything is sent. The cluster has
 // the same rule: a name that it refused would cost a way there to learn that.
+//
+// Deprecated: This is internal wiring. Use the errors that the calls of the primitives return.
 func CheckName(kind, name string) error {
 	switch {
 	case len(name) == 0 || len(name) > 256:

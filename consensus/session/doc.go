@@ -1,11 +1,17 @@
 // Package session keeps a node's claim on the cluster alive: locks, leaderships,
 // ephemeral keys and tasks all hang on a session and end with it.
 //
-// Applications use [Session], [Option], [WithHealth], [ID], [Info], [EndedError], [ErrNotFound]
-// and [MaxTTL], and get sessions from node.Node. [Keeper] and the other names are wiring for
-// package node and for packages that build primitives.
+// Applications get a [Session] from the methods Session and Resume of node.Node, and pass it to options such as
+// lock.WithSession and kv.Ephemeral.
 //
-// A session is a lease of TTL. The [Keeper] of a node renews all its sessions
+//   - [Session.Context], [Session.Valid] and [Session.Err] report its end. [Session.Deadline] and
+//     [Session.NearExpiry] warn of it, and [WithHealth] ties it to a check.
+//   - [Session.Close] ends it, and frees all that it holds.
+//   - [Session.ID], [Session.Secret] and [Session.Suspend] pass it to the next process.
+//
+// The deprecated names are wiring for package node and the primitives. They keep working.
+//
+// A session is a lease of TTL. A node renews all its sessions
 // with one command per round, every TTL/5 and at least every 2 s. Each side has its own end
 // of the lease, with 10 % of the TTL between them on either side:
 //
@@ -33,8 +39,8 @@
 // that they share. The secret never leaves the processes:
 // the cluster keeps a hash of what follows from it, and whoever reads the log can resume nothing.
 //
-// An operator sees all sessions ([Keeper.Sessions]) and can end each of them
-// ([Keeper.CloseSession]), but free nothing before its owner has stopped.
+// An operator sees all sessions (node.Admin.Sessions) and can end each of them
+// (node.Admin.CloseSession), but free nothing before its owner has stopped.
 //
 // # Invariants
 //

@@ -40,6 +40,8 @@ type drain struct {
 }
 
 // DrainSignals are the events that [Keeper.Drain] reacts to. A nil channel never signals.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 type DrainSignals struct {
 	// Handlers is closed when all task handlers of the node have returned.
 	Handlers <-chan struct{}
@@ -57,12 +59,16 @@ type DrainSignals struct {
 // use the whole API. Once they have returned, other callers cannot acquire anything, which ends
 // loops that lock again. The error says that ctx ended first. Drain is called once, and is followed
 // by [Keeper.Release].
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (k *Keeper) Drain(ctx context.Context, on DrainSignals) error {
 	return DrainAll(ctx, on, func() []*Keeper { return []*Keeper{k} })
 }
 
 // DrainAll is [Keeper.Drain] for all keepers of a node, which has one for each site that it calls.
 // They drain together because a function under one may use the others. It is for package node.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func DrainAll(ctx context.Context, on DrainSignals, keepers func() []*Keeper) error {
 	d := drainer{on, keepers}
 	for _, k := range keepers() {
@@ -223,6 +229,8 @@ func (s *Session) leavers() (all []leaver) {
 
 // Refusing returns a channel that is closed when [Keeper.Drain] does not admit requests for that
 // name, other than those of the functions that it waits for. It is for package hold.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (k *Keeper) Refusing(election bool, name string) <-chan struct{} {
 	if !election {
 		return k.drain.closing
@@ -238,6 +246,8 @@ func (k *Keeper) Refusing(election bool, name string) <-chan struct{} {
 // Release frees all that is not in use after [Keeper.Drain], and does not wait for functions. It
 // closes every session, except that one with a hold in use only has its other holds released and is
 // left to expire. final says that nothing runs any more, so no session is opened from here on.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (k *Keeper) Release(ctx context.Context, final bool) error {
 	k.flushLocks(ctx)
 	k.mu.Lock()
@@ -268,6 +278,8 @@ func (k *Keeper) Release(ctx context.Context, final bool) error {
 // OpenUnmanaged is Open for a caller that closes the session itself when the node leaves:
 // [Keeper.Release] and [Keeper.Leave] skip it. Task claims use it, because closing their session
 // would hand back the tasks of handlers that still run.
+//
+// Deprecated: This is internal wiring. Use node.Node.Session.
 func (k *Keeper) OpenUnmanaged(ctx context.Context, ttl time.Duration) (*Session, error) {
 	if err := k.possible(ttl); err != nil {
 		return nil, fmt.Errorf("open a session of %s: %w", k.node, err)

@@ -88,6 +88,9 @@ func (s *Session) end(cause error) (first bool) {
 
 // Running tells that a function runs that relies on the session, until done is
 // called. A node that leaves waits for it before it frees what the session holds.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Do or election.Election.Run, whose functions a leaving
+// node waits for.
 func (s *Session) Running() (done func()) {
 	round := s.keeper.run(s.id, 1, 0)
 	return sync.OnceFunc(func() { s.keeper.run(s.id, -1, round) })
@@ -251,6 +254,8 @@ func (s *Session) closeInBackground() {
 
 // Discard is a Close that waits for no function. It is for who has the session for one hold
 // alone, and may give that back in the very function that runs under it.
+//
+// Deprecated: This is internal wiring. Use [Session.Close].
 func (s *Session) Discard(ctx context.Context) error {
 	s.end(consensus.ErrClosed)
 	return s.close(ctx, command.CloseSession{Lost: s.forfeited()})

@@ -9,6 +9,9 @@ import (
 
 // Holder is who has what an Acquire of the session was granted. Its methods are called
 // in the middle of things and must not block.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 type Holder interface {
 	// Lost is called when the session has ended, before the call that finds it ended returns.
 	Lost(cause error)
@@ -17,6 +20,9 @@ type Holder interface {
 }
 
 // Revocation says that somebody wants a hold back.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 type Revocation struct {
 	Ending bool   // its owner must stop now; false: it is asked to
 	Gone   bool   // the cluster has taken it away: nothing is left to give back
@@ -25,6 +31,9 @@ type Revocation struct {
 
 // Hold makes a hold of the wait with that sequence. h is told at once of what has come for it
 // already, also that the session has ended. It is told until Drop.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 func (s *Session) Hold(seq uint64, h Holder) {
 	s.mu.Lock()
 	w, lost := s.waits[seq], s.lost
@@ -47,6 +56,8 @@ func (s *Session) Hold(seq uint64, h Holder) {
 }
 
 // Drop forgets who has a hold.
+//
+// Deprecated: This is internal wiring. Use lock.Hold.Unlock or [Session.Close] to release what a session holds.
 func (s *Session) Drop(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -25,6 +25,8 @@ const (
 // on living may be forgotten. fn is given a ctx of two TTL. At most 64 of a session run at
 // once, and the others wait for their turn. Beyond 1 048 576 of them the session is ended
 // instead, and with it, by expiry, what they would have undone.
+//
+// Deprecated: This is internal wiring. Use lock.Hold.Unlock or [Session.Close] to release what a session holds.
 func (s *Session) Insist(fn func(ctx context.Context) error) {
 	s.mu.Lock()
 	full, more := len(s.undo) >= maxInsisted, s.undoers < maxUndoers
@@ -100,6 +102,8 @@ func (s *Session) attempt(ctx context.Context, fn func(ctx context.Context) erro
 
 // Owe counts what is being given back by somebody who waits for it: 1 before belief in it
 // ends, and -1 when that is over, or insisted on. See [Session.Suspend].
+//
+// Deprecated: This is internal wiring. Use lock.Hold.Unlock or [Session.Close] to release what a session holds.
 func (s *Session) Owe(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

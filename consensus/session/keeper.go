@@ -23,6 +23,8 @@ import (
 )
 
 // Cluster is what sessions need of the consensus room: *consensus.Client is one.
+//
+// Deprecated: This is internal wiring. Use node.Start or node.Run, which keep the node's sessions.
 type Cluster interface {
 	Do(ctx context.Context, cmd command.Cmd) (command.Result, error)
 	Query(ctx context.Context, q *command.Query) (command.Result, error)
@@ -38,6 +40,8 @@ type Cluster interface {
 // One goroutine looks at the sessions that are due, and never waits for an answer:
 // renewals run beside it. A session belongs to one renewal at a time, so a command that
 // is stuck holds up no other session.
+//
+// Deprecated: This is internal wiring. Use the methods Session, Resume and Admin of node.Node.
 type Keeper struct {
 	Cluster
 	node    string
@@ -79,6 +83,8 @@ type Keeper struct {
 // is none: what an earlier start on it held ends when this one opens its default
 // session. ttl is that of the default session, least
 // the shortest that [Keeper.Open] accepts. Close ends it.
+//
+// Deprecated: This is internal wiring. Use node.Start or node.Run, which keep the node's sessions.
 func NewKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Duration, log *slog.Logger) *Keeper {
 	k := newKeeper(c, node, boot, origin, ttl, least, log)
 	k.work.Go(k.renew)
@@ -103,6 +109,9 @@ func (k *Keeper) now() time.Duration { return time.Since(k.base) + k.asleep() }
 // Default returns the node's own session, which is opened by its first use and
 // opened anew after a loss. Errors: [consensus.ErrNoQuorum] when ctx ends first,
 // [consensus.ErrClosed] once the node has left or is closed.
+//
+// Deprecated: This is internal wiring. Omit the session from a call to use the node's own, or use
+// node.Node.Session.
 func (k *Keeper) Default(ctx context.Context) (*Session, error) {
 	for {
 		k.mu.Lock()
@@ -153,6 +162,8 @@ const MaxTTL = 10 * 365 * 24 * time.Hour
 // Open opens a session of its own with the given TTL, which ends with this process.
 // Errors: [consensus.ErrInvalid] for a TTL too short to outlive a change of leader, or above
 // [MaxTTL], else as Default.
+//
+// Deprecated: This is internal wiring. Use node.Node.Session.
 func (k *Keeper) Open(ctx context.Context, ttl time.Duration) (*Session, error) {
 	if err := k.possible(ttl); err != nil {
 		return nil, fmt.Errorf("open a session of %s: %w", k.node, err)
@@ -310,6 +321,8 @@ func (k *Keeper) all() []*Session {
 }
 
 // Go runs fn in the background. The keeper's Close waits for it, and its ctx ends then.
+//
+// Deprecated: This is internal wiring. Use the functions that node.Run calls.
 func (k *Keeper) Go(fn func(ctx context.Context)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -324,6 +337,8 @@ func (k *Keeper) Go(fn func(ctx context.Context)) {
 // Nothing is opened any more. When ctx ends first, what still runs or was not
 // answered is left to expire. A node uses [Keeper.Drain] and [Keeper.Release] instead, which keep
 // the sessions usable while functions stop.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func (k *Keeper) Leave(ctx context.Context) error {
 	k.flushLocks(ctx)
 	k.mu.Lock()
@@ -346,6 +361,8 @@ func (k *Keeper) Leave(ctx context.Context) error {
 // Close ends every session of the node for its owners, with [consensus.ErrClosed]
 // as the cause, and returns when nothing runs any more. The cluster is told nothing, except that
 // locks which callers have already unlocked are released first, for up to a second.
+//
+// Deprecated: This is internal wiring. Use node.Node.Close.
 func (k *Keeper) Close() {
 	k.flushLocks(k.ctx)
 	// Under the lock, where Go looks: work that began later would not be waited for.

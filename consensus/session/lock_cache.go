@@ -10,6 +10,8 @@ import (
 
 // LockCache has the locks that callers have unlocked and that the cluster still assigns to this node.
 // It is for package hold.
+//
+// Deprecated: This is internal wiring. Use the options lock.Retain and lock.AsyncUnlock.
 type LockCache interface {
 	// RecallAll releases each retained lock as soon as it is not in use. It does not block.
 	RecallAll()
@@ -19,6 +21,8 @@ type LockCache interface {
 
 // LockCache returns the keeper's cache. If there is none, it calls create, or returns nil if create
 // is nil. It is for package hold.
+//
+// Deprecated: This is internal wiring. Use the options lock.Retain and lock.AsyncUnlock.
 func (k *Keeper) LockCache(create func(*Keeper) LockCache) LockCache {
 	if create != nil && k.locks.Load() == nil {
 		k.locks.CompareAndSwap(nil, new(create(k)))
@@ -40,6 +44,8 @@ const flushWait = time.Second
 
 // FlushLocks releases the locks that callers have already unlocked, and waits up to a second for that.
 // It is for a node that is about to close its keepers and their connections.
+//
+// Deprecated: This is internal wiring. Use node.Node.Leave.
 func FlushLocks(keepers []*Keeper) {
 	var wg sync.WaitGroup
 	for _, k := range keepers {
@@ -81,6 +87,8 @@ type starter interface {
 
 // StartGiveBack is [Session.GiveBack] in the two steps of [consensus.Client.Start]. wait must be
 // called once. If the cluster has no such method, wait sends the command. It is for package hold.
+//
+// Deprecated: This is internal wiring. Use the options lock.Retain and lock.AsyncUnlock.
 func (s *Session) StartGiveBack(op command.Op, body command.Message, linger bool) (wait func(context.Context) (command.Result, error)) {
 	c, ok := s.keeper.Cluster.(starter)
 	if !ok {

@@ -28,6 +28,8 @@ type Info struct {
 
 // Sessions yields the open sessions of the whole cluster, by id. Each thousand are read
 // linearizably, at one moment. An error is the last pair: [consensus.ErrNoQuorum] when ctx ends.
+//
+// Deprecated: This is internal wiring. Use node.Admin.Sessions.
 func (k *Keeper) Sessions(ctx context.Context) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		for last, more := command.SessionID(0), true; more; {
@@ -49,6 +51,8 @@ func (k *Keeper) Sessions(ctx context.Context) iter.Seq2[Info, error] {
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
+//
+// Deprecated: This is internal wiring. Use node.Admin.Sessions.
 func InfoOf(s *command.SessionInfo) Info {
 	return Info{
 		ID: ID(s.ID), Node: s.Node, TTL: time.Duration(s.TTL), Left: time.Duration(s.Left), Holds: int(s.Holds), Waits: int(s.Waits),
@@ -93,6 +97,8 @@ const maxReason = 256
 //
 // Errors: [ErrNotFound], [consensus.ErrInvalid], [consensus.ErrNoQuorum],
 // [consensus.ErrUnknown].
+//
+// Deprecated: This is internal wiring. Use node.Admin.CloseSession.
 func (k *Keeper) CloseSession(ctx context.Context, id ID, reason string) error {
 	what := "close session " + id.String()
 	if id == 0 || len(reason) > maxReason {

@@ -7,6 +7,9 @@ import (
 // RefreshDefault asks the cluster whether the node's own session has ended, without waiting for the
 // notice or the next renewal. If it has, the next call of [Keeper.Default] opens a new one.
 // Errors: those of [consensus.Client.Do].
+//
+// Deprecated: This is internal wiring. Omit the session from a call to use the node's own, or use
+// node.Node.Session.
 func (k *Keeper) RefreshDefault(ctx context.Context) error {
 	k.mu.Lock()
 	s := k.def

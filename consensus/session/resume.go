@@ -30,7 +30,7 @@ func seal(secret []byte, boot uint64) []byte { return command.Seal(command.Proof
 func (s *Session) Format(w fmt.State, _ rune) { fmt.Fprintf(w, "session %s", s.ID()) }
 
 // Secret returns what a later process of this program resumes the session with, along with
-// its ID: see [Keeper.Resume]. It stays the same for as long as the session lives. Keep it
+// its ID: see node.Node.Resume. It stays the same for as long as the session lives. Keep it
 // like a password, where the program finds it again. It is nil for a session that cannot be
 // resumed, which is one that no program has opened itself.
 func (s *Session) Secret() []byte {
@@ -82,6 +82,8 @@ func (s *Session) leaveBehind() {
 
 // Session opens a session for a program: unlike those of Open it can be resumed, and may be
 // bound to the health of its owner. Errors: as Open; that of a health check that fails.
+//
+// Deprecated: This is internal wiring. Use node.Node.Session.
 func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option) (*Session, error) {
 	o, err := k.apply(opts)
 	if err == nil {
@@ -112,6 +114,8 @@ func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option)
 // Errors: [ErrNotFound] if the session has ended, or the id or the secret is not right: open
 // a new one. When ctx ends first, [consensus.ErrNoQuorum] if nothing has happened, else a
 // [consensus.UnknownError] whose Retry resumes the session again.
+//
+// Deprecated: This is internal wiring. Use node.Node.Resume.
 func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Option) (*Session, error) {
 	secret, opts = slices.Clone(secret), slices.Clone(opts) // the session and a Retry outlive the call
 	o, err := k.apply(opts)

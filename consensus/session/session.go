@@ -107,6 +107,8 @@ var errMissing = fmt.Errorf("%w: there is no session", consensus.ErrInvalid)
 func (s *Session) missing() bool { return s == nil || s.keeper == nil }
 
 // Keeper is the one that has opened the session and renews it.
+//
+// Deprecated: This is internal wiring. Use the methods Session, Resume and Admin of node.Node.
 func (s *Session) Keeper() *Keeper {
 	if s.missing() {
 		return nil
@@ -216,23 +218,34 @@ func (s *Session) routed(stop func()) {
 // primitives are built. The command is applied at most once, however often it is
 // sent. Errors: those of [consensus.Client.Do], and [consensus.ErrSessionExpired].
 // An unknown outcome can be asked for again through [consensus.UnknownError].Retry.
+//
+// Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
+// kv.Ephemeral.
 func (s *Session) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
 	return s.DoAt(ctx, s.Sequence(), op, body)
 }
 
 // DoOnce is Do for a call that its caller has named, beyond this session.
+//
+// Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
+// kv.Ephemeral.
 func (s *Session) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
 	return s.send(ctx, command.Cmd{Seq: s.Sequence(), Op: op, Body: command.Encode(body), Once: once}, false)
 }
 
 // GiveBack is Do for what frees something that nobody has any more, and had not when the
 // session ended. It is sent also while the session is being suspended, and waited for then.
+//
+// Deprecated: This is internal wiring. Use lock.Hold.Unlock or [Session.Close] to release what a session holds.
 func (s *Session) GiveBack(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
 	return s.send(ctx, command.Cmd{Seq: s.Sequence(), Op: op, Body: command.Encode(body)}, true)
 }
 
 // Sequence reserves the number of a command. The command must be sent with DoAt, or its
 // sequence is never settled.
+//
+// Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
+// kv.Ephemeral.
 func (s *Session) Sequence() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -240,6 +253,9 @@ func (s *Session) Sequence() uint64 {
 }
 
 // DoAt is Do for a reserved sequence.
+//
+// Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
+// kv.Ephemeral.
 func (s *Session) DoAt(ctx context.Context, seq uint64, op command.Op, body command.Message) (command.Result, error) {
 	return s.send(ctx, command.Cmd{Seq: seq, Op: op, Body: command.Encode(body)}, op == command.OpSuspend)
 }

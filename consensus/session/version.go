@@ -10,6 +10,9 @@ import (
 )
 
 // RequireVersion is [consensus.Client.RequireVersion], for packages that build primitives.
+//
+// Deprecated: This is internal wiring. Use the ClusterVersion of node.Node.Status, or test a call's error for
+// [consensus.ErrVersion].
 func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
 	if c, ok := k.Cluster.(interface {
 		RequireVersion(context.Context, int) error
@@ -24,7 +27,11 @@ func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
 }
 
 // Closed returns a channel that is closed by [Keeper.Close], for packages that build primitives.
+//
+// Deprecated: This is internal wiring. Use node.Node.Done.
 func (k *Keeper) Closed() <-chan struct{} { return k.ctx.Done() }
 
 // Logger returns the node's logger, for packages that build primitives.
+//
+// Deprecated: This is internal wiring. Use the logger in node.Config.
 func (k *Keeper) Logger() *slog.Logger { return k.log }

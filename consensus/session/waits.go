@@ -25,6 +25,9 @@ type wait struct {
 
 // Await begins a wait: it is called before the Acquire with that sequence is sent, because
 // the grant may come before the answer. It ends with Hold or GiveUp.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 func (s *Session) Await(seq uint64, space command.Space, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,6 +36,9 @@ func (s *Session) Await(seq uint64, space command.Space, name string) {
 
 // News has room for the one event that ends a wait: EventGranted, EventTurnedAway, or
 // EventRevoked for who was granted and must let go before it knew.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 func (s *Session) News(seq uint64) <-chan command.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,6 +46,9 @@ func (s *Session) News(seq uint64) <-chan command.Event {
 }
 
 // Denied returns the refusal behind a wait's EventTurnedAway, or nil if the policy was not the cause.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 func (s *Session) Denied(seq uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,6 +68,9 @@ func (w *wait) channel() chan command.Event {
 }
 
 // GiveUp ends a wait of which nobody wants news any more.
+//
+// Deprecated: This is internal wiring. Use lock.Mutex.Lock with lock.WithSession, and the lock.Hold that it
+// returns.
 func (s *Session) GiveUp(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,6 +79,8 @@ func (s *Session) GiveUp(seq uint64) {
 
 // Tasks registers who is told of task assignments, cancellations and queue settings, and by an
 // event of Kind 0 that some may have been missed. fn must not block.
+//
+// Deprecated: This is internal wiring. Use workqueue.Queue.Handle.
 func (s *Session) Tasks(fn func(command.Event)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

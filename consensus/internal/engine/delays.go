@@ -65,6 +65,8 @@ func (d *delays) longestOfVoters(late lag.Late) lag.Late {
 
 // PeerDelays returns the scheduling delays that other nodes have reported in the last seconds, by
 // name. Nodes report to the leader. Those without a delay, and older builds, are left out.
+//
+// Deprecated: This is internal wiring. Use the SchedulingDelay of node.Admin.Report.
 func (e *Engine) PeerDelays() map[string]time.Duration {
 	e.delays.mu.Lock()
 	defer e.delays.mu.Unlock()
