@@ -43,20 +43,22 @@ func tree(t *testing.T) ([]*source, *token.FileSet) {
 
 var (
 	positions = token.NewFileSet()
-	parsed    = sync.OnceValues(parse)
+	parsed    = sync.OnceValues(func() ([]*source, error) { return parse(".") })
 )
 
-func parse() (files []*source, err error) {
+// parse reads the module in the given directory of the repository, without the modules nested in it.
+func parse(dir string) (files []*source, err error) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		return nil, err
 	}
-	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	start := filepath.Join(root, dir)
+	err = filepath.WalkDir(start, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		name := d.Name()
-		if d.IsDir() && path != root && (strings.HasPrefix(name, ".") || name == "testdata" || isModule(path)) {
+		if d.IsDir() && path != start && (strings.HasPrefix(name, ".") || name == "testdata" || isModule(path)) {
 			return filepath.SkipDir
 		}
 		if d.IsDir() || !strings.HasSuffix(name, ".go") {
