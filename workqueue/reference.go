@@ -28,7 +28,8 @@
 // A [Deadline] also applies after a failed attempt, a snooze or a lost worker. A task that misses it
 // has the error "deadline". Stats.Dead includes such tasks, but they never displace other dead tasks.
 //
-// A dead task keeps its payload, so [Queue.Redrive] can run that of a [Debounce] after a later one.
+// A dead task keeps its payload. From cluster version 4 on, [Queue.Redrive] leaves it dead if a later
+// submit with [Debounce] has superseded that payload.
 //
 // # Groups
 //
