@@ -1,5 +1,7 @@
 package codec
 
+import "bytes"
+
 // RecordID identifies a record, by its address or its name.
 type RecordID struct {
 	Addr any
@@ -12,18 +14,84 @@ type Image struct {
 	// has lists; ok is false if the record does not belong to the table. nil after release.
 	Current func(k *Coder, id RecordID) (link any, ok bool)
 
-	Newer   func(RecordID) bool // optional: the record was added since, so a slow view need not grow by it
-	Saved   map[RecordID]SavedRecord
+	Newer   func(RecordID) bool      // optional: the record was added since, so a slow view need not grow by it
+	Saved   map[RecordID]SavedRecord // unless Number is set
 	Version uint8
+
+	// Number is optional. It gives each record a number of its own, and records that change together
+	// have close numbers. They are then saved side by side, which spares most cache misses in a large table.
+	Number func(RecordID) uint64
+	pages  map[uint64]*[pageRecords]SavedRecord
+
+	scratch Coder
+	arena   []byte // holds the bytes of the records that were saved last
 }
+
+const (
+	pageRecords = 8
+	maxArena    = 64 << 10
+)
+
+// Save keeps a record as it is now, unless it was saved already or is newer than the image.
+func (im *Image) Save(id RecordID) {
+	if _, saved := im.saved(id); saved || im.Newer != nil && im.Newer(id) {
+		return
+	}
+	im.scratch = Writer(im.scratch.Buf[:0], im.Version)
+	link, ok := im.Current(&im.scratch, id)
+	record := SavedRecord{Bytes: im.keep(im.scratch.Written()), Link: link, OK: ok}
+	if im.Number == nil {
+		if im.Saved == nil {
+			im.Saved = map[RecordID]SavedRecord{}
+		}
+		im.Saved[id] = record
+		return
+	}
+	n := im.Number(id)
+	page := im.pages[n/pageRecords]
+	if page == nil {
+		if im.pages == nil {
+			im.pages = map[uint64]*[pageRecords]SavedRecord{}
+		}
+		page = new([pageRecords]SavedRecord)
+		im.pages[n/pageRecords] = page
+	}
+	page[n%pageRecords] = record
+}
+
+// keep returns a copy of b, which is not nil.
+func (im *Image) keep(b []byte) []byte {
+	if len(b) > maxArena/8 {
+		return bytes.Clone(b)
+	}
+	if cap(im.arena)-len(im.arena) <= len(b) {
+		im.arena = make([]byte, 0, min(2*(cap(im.arena)+len(b))+1, maxArena))
+	}
+	at := len(im.arena)
+	im.arena = append(im.arena, b...)
+	return im.arena[at:]
+}
+
+func (im *Image) saved(id RecordID) (record SavedRecord, ok bool) {
+	if len(im.pages) > 0 {
+		n := im.Number(id)
+		if page := im.pages[n/pageRecords]; page != nil {
+			record = page[n%pageRecords]
+		}
+	} else if len(im.Saved) > 0 {
+		record = im.Saved[id]
+	}
+	return record, record.Bytes != nil
+}
+
+// Size grows with the number of saved records.
+func (im *Image) Size() int { return len(im.Saved) + len(im.pages)*pageRecords }
 
 // Write writes a record as it was at the Freeze.
 func (im *Image) Write(k *Coder, key RecordID) (link any, ok bool) {
-	if len(im.Saved) > 0 {
-		if old, saved := im.Saved[key]; saved {
-			k.Buf = append(k.Buf, old.Bytes...)
-			return old.Link, old.OK
-		}
+	if old, saved := im.saved(key); saved {
+		k.Buf = append(k.Buf, old.Bytes...)
+		return old.Link, old.OK
 	}
 	return im.Current(k, key)
 }

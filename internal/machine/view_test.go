@@ -227,7 +227,7 @@ func TestASlowViewDoesNotGrowByNewRecords(t *testing.T) {
 	view := f.m.Freeze()
 	saved := func() (n int) {
 		for _, im := range view.Images {
-			n += len(im.Saved)
+			n += im.Size()
 		}
 		return n
 	}

@@ -50,15 +50,7 @@ func (b *Barrier) BeforeWrite(record any) {
 func (b *Barrier) save(key codec.RecordID) {
 	b.open()
 	for _, im := range b.images {
-		if _, saved := im.Saved[key]; saved || im.Newer != nil && im.Newer(key) {
-			continue
-		}
-		if im.Saved == nil {
-			im.Saved = map[codec.RecordID]codec.SavedRecord{}
-		}
-		k := new(codec.Writer(make([]byte, 0, 64), im.Version))
-		link, ok := im.Current(k, key)
-		im.Saved[key] = codec.SavedRecord{Bytes: k.Written(), Link: link, OK: ok}
+		im.Save(key)
 	}
 }
 

@@ -116,6 +116,7 @@ func (t *Table) writeTasks(k *codec.Coder, owners *ownerImage) {
 		}
 	}
 	w.image.Newer = func(id codec.RecordID) bool { return id.Addr.(*task).id > newest }
+	w.image.Number = func(id codec.RecordID) uint64 { return uint64(id.Addr.(*task).id) }
 	w.addClaims(owners)
 	for _, q := range queues {
 		if q.count[command.StateBlocked] > 0 { // a lane without blocked tasks adds nothing, so only move needs the barrier
