@@ -16,8 +16,8 @@ const (
 	loadWrites     = "writes"
 	loadReads      = "reads"
 	loadMixed      = "mixed"
-	loadOneQueue   = "one queue"
-	loadAllQueues  = "all queues"
+	loadOneQueue   = "one-queue"
+	loadAllQueues  = "all-queues"
 )
 
 const sharedClients = 6 // in each process, for its writers and readers

@@ -29,7 +29,10 @@ func manyQueues(ctx context.Context, b *bench) error {
 		}); err != nil {
 			return err
 		}
-		l, err := b.runLoad(ctx, d.apps, [...]string{loadOneQueue, loadAllQueues}[i], 64)
+		kind := [...]string{loadOneQueue, loadAllQueues}[i]
+		pass := *b
+		pass.row += "/" + kind // names its profiles
+		l, err := pass.runLoad(ctx, d.apps, kind, 64)
 		if err != nil {
 			return err
 		}
