@@ -62,10 +62,22 @@
 // it when its ctx is merely too short. An outage costs a durable task at most one attempt, but a volatile
 // task can use up all of its attempts. Return [Snooze] for that error to prevent this.
 //
+// A handler is hung if it has not returned one Lease after a timeout, a cancellation or a lost claim
+// ended its context. An extra worker then takes its place, unless a limit of 1 forbids that; see [Workers].N
+// and [Config].Concurrency.
+//
 // # Limits
 //
 // A payload has at most 1 MiB, and a result or checkpoint 64 KiB. Submit returns [ErrFull], which names
 // the limit, beyond [Config].MaxReady tasks, 1 GiB of payloads in one queue, or a limit of the cluster.
-// Cancel and the end of an attempt are never refused. The repository's docs/limits.md lists all limits,
-// and docs/queues.md is the guide to this package.
+// Cancel and the end of an attempt are never refused. The manual lists [all limits].
+//
+// # Further reading
+//
+// [Queues and schedules] is the guide to this package. [Queues in detail] has the exact rules for lost
+// workers, hung handlers, batches, pools, dead tasks, groups, fairness, work stealing and schedules.
+//
+// [all limits]: https://github.com/clatter-go/clatter/blob/main/docs/limits.md
+// [Queues and schedules]: https://github.com/clatter-go/clatter/blob/main/docs/queues.md
+// [Queues in detail]: https://github.com/clatter-go/clatter/blob/main/docs/queue-rules.md
 package workqueue
