@@ -56,8 +56,11 @@ func (a *Admin) Sessions(ctx context.Context) iter.Seq2[session.Info, error] {
 
 // CloseSession ends a session of any node. Its owner is told, and finds a [session.EndedError] with the reason,
 // of at most 256 bytes, as the cause. What the session holds is free when the functions that run under it have
-// returned, and at the latest when its lease has run out. Lock delays follow, as after an expiry. Nil means that
-// the session will end, not that it has. The error is [session.ErrNotFound] if there is no such session.
+// returned, and at the latest when its lease has run out. An owner that cannot be reached may consider it valid
+// until then, and a function that runs for longer can overlap the next holder. Lock delays follow, as after an expiry.
+//
+// Nil means that the session will end, not that it has. The error is [session.ErrNotFound] if there is no such
+// session, and [consensus.ErrNoQuorum] or [consensus.ErrUnknown] if ctx ends first.
 func (a *Admin) CloseSession(ctx context.Context, id session.ID, reason string) error {
 	return a.node.sessions.CloseSession(ctx, id, reason)
 }

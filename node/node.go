@@ -531,9 +531,12 @@ func (n *Node) Barrier(name string, parties int) *barrier.Barrier {
 	return barrier.New(n.sessions, &n.places, name, parties)
 }
 
-// Session opens a session of its own. ttl is at least 3 s at LAN pace, 1 s at Fast and 15 s
-// at WAN, else the error is [consensus.ErrInvalid]. Leave closes it. After a crash, or
-// [session.Session.Suspend], it lives for another TTL, in which [Node.Resume] continues it.
+// Session opens a session of its own. ttl is at least 3 s at LAN pace, 1 s at Fast and 15 s at WAN, and at most
+// [session.MaxTTL]. Leave closes the session. After a crash, or [session.Session.Suspend], it lives for another
+// TTL, in which [Node.Resume] continues it.
+//
+// The error is [consensus.ErrInvalid] for any other ttl, [consensus.ErrNoQuorum] if ctx ends first,
+// [consensus.ErrClosed] once the node has left or is closed, or that of a failing [session.WithHealth] check.
 func (n *Node) Session(ctx context.Context, ttl time.Duration, opts ...session.Option) (*session.Session, error) {
 	return n.sessions.Session(ctx, ttl, opts...)
 }
@@ -544,7 +547,8 @@ func (n *Node) Session(ctx context.Context, ttl time.Duration, opts ...session.O
 //
 // The cluster refuses the earlier process from now on, and Resume returns once that process can no longer
 // consider the session valid. That is at once if it has called [session.Session.Suspend] or ran on the same data
-// directory. Otherwise it takes up to 1.1 TTL, and longer if leaders changed. The session is renewed meanwhile.
+// directory. Otherwise it takes up to 1.1 TTL, and longer if leaders changed. If this process itself had the
+// session, Resume waits for the functions that still run under it. The session is renewed meanwhile.
 //
 // The error is [session.ErrNotFound] if the session has ended, or if the ID or the secret is wrong; open a new
 // session then. If ctx ends first, it is [consensus.ErrNoQuorum] if nothing has happened, and otherwise a
