@@ -20,7 +20,7 @@ const (
 // LongestDelay returns the longest recent scheduling delay of this node and the voters, and the name
 // of that voter, or "" for this node. It is for packages that build primitives.
 //
-// Deprecated: This is internal wiring. Use the SchedulingDelay of node.Admin.Report.
+// Deprecated: This is internal wiring. Use the SchedulingDelay in the node.Admin.Report of each node.
 func (k *Keeper) LongestDelay() (voter string, delay time.Duration) {
 	if s, ok := k.Cluster.(lag.Delays); ok {
 		return s.LongestDelay()

@@ -255,7 +255,8 @@ func (s *Session) closeInBackground() {
 // Discard is a Close that waits for no function. It is for who has the session for one hold
 // alone, and may give that back in the very function that runs under it.
 //
-// Deprecated: This is internal wiring. Use [Session.Close].
+// Deprecated: This is internal wiring. Use lock.WithTTL, which gives a hold a session of its own, or call
+// [Session.Close] once the functions under the session have returned.
 func (s *Session) Discard(ctx context.Context) error {
 	s.end(consensus.ErrClosed)
 	return s.close(ctx, command.CloseSession{Lost: s.forfeited()})
