@@ -13,13 +13,15 @@ import (
 )
 
 // ConfigFromEnv returns the configuration that "clatter agent" would take from the environment:
-// CLATTER_JOIN, CLATTER_EXPECT, CLATTER_SECRET_FILE and the others of docs/settings.md. As there,
+// CLATTER_JOIN, CLATTER_EXPECT, CLATTER_SECRET_FILE and the other [settings]. As there,
 // Listen is "127.0.0.1:7946" by default. Logger is set only by CLATTER_LOG_LEVEL or CLATTER_LOG_FORMAT.
 //
 // The error has a *[ConfigError] for each variable that cannot be read; [Start] checks the result as
 // a whole. A CLATTER_ variable that has no effect is logged, with the name that was probably meant.
 // An empty CLATTER_CLUSTER selects the default name, and is logged too. A node reloads the files of
 // CLATTER_TLS_CA, CLATTER_TLS_CERT and CLATTER_TLS_KEY when they change.
+//
+// [settings]: https://github.com/clatter-go/clatter/blob/main/docs/settings.md
 func ConfigFromEnv() (Config, error) {
 	cfg := Config{Listen: configtable.Lookup("listen").Default}
 	in, faults := configtable.Read(&cfg, nil)

@@ -12,12 +12,14 @@ import (
 	"github.com/clatter-go/clatter/node/internal/policyfile"
 )
 
-// PolicyFile is a [Config].Authorize that is the path of a YAML file; see docs/permissions.md.
+// PolicyFile is a [Config].Authorize that is the path of a YAML file; see [Permissions].
 //
 //	cfg.Authorize = node.PolicyFile("/etc/clatter/policy.yaml")
 //
 // [Start] refuses a bad file. A change applies within about a second, also to open watches and waits.
 // After a bad change the last good policy stays in force, and the node reports the line.
+//
+// [Permissions]: https://github.com/clatter-go/clatter/blob/main/docs/permissions.md
 type PolicyFile string
 
 func (path PolicyFile) load() (*rules, error) {

@@ -13,7 +13,9 @@ import (
 // ErrSuperseded reports that the node has closed itself, because its cluster has no data directories and
 // another cluster of the same name has taken its place. Its holds have ended, and a voter or standby has
 // saved its state for inspection; the log says where. Start the node again, so that it joins the other
-// cluster. [Run] and [Node.Ready] return the error, and the liveness probes fail. See docs/forming.md.
+// cluster. [Run] and [Node.Ready] return the error, and the liveness probes fail. See [Forming one cluster].
+//
+// [Forming one cluster]: https://github.com/clatter-go/clatter/blob/main/docs/forming.md
 var ErrSuperseded = outcome.ErrSuperseded
 
 // Done returns a channel that is closed once the node has closed. A program that uses [Start] waits for it to

@@ -35,7 +35,8 @@ type Charter struct {
 	// no limit.
 	//
 	// The limit is in cluster time, like a session's TTL. That never runs fast. It runs slow while
-	// commits are slow, and stops without a quorum; see docs/byzantine.md.
+	// commits are slow, and stops without a quorum. See
+	// https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md.
 	MaxHold time.Duration
 }
 

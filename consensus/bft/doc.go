@@ -2,7 +2,7 @@
 // that do not trust each other. A cluster of 3f+1 replicas tolerates f that lie. The replicas run
 // in the nested module consensus/bft/replica, so this package adds no dependency.
 //
-// Byzantine mode is experimental and has had no security audit. See docs/byzantine.md.
+// Byzantine mode is experimental and has had no security audit. See [Byzantine mode].
 //
 // A [Charter] lists the replicas and the members with their Ed25519 keys, and the names that each
 // member may use. [Dial] connects a member to all replicas. The [Client] signs its requests and
@@ -21,4 +21,6 @@
 //
 // Nothing is promised with more than f faulty replicas. A replica that an amendment has removed
 // counts toward f for any client or resource that still has the old charter.
+//
+// [Byzantine mode]: https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md
 package bft

@@ -37,5 +37,7 @@
 // a lost quorum and limits applies here too. If a full cluster has no space for a longer value, Announce
 // returns [consensus.ErrOverloaded] and the earlier value stays.
 //
-// The repository's docs/locks.md is the guide to this package.
+// The manual has a [guide] to this package.
+//
+// [guide]: https://github.com/clatter-go/clatter/blob/main/docs/locks.md
 package election

@@ -1,10 +1,12 @@
 // Package api serves a node's sessions, locks, elections, keys, counters, limiters, tasks and services
 // to programs in other languages, as gRPC and as JSON over HTTP. clatterv1/clatter.proto defines the
-// calls, and docs/api.md is the manual.
+// calls, and the [manual] explains them.
 //
 //	h, err := api.New(n, api.Config{})
 //	...
 //	err = h.Serve(listener, nil) // or mux.Handle(api.Path, h)
+//
+// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/api.md
 package api
 
 import (

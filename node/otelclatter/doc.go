@@ -4,7 +4,7 @@
 //
 // Trace context travels with a task, so one trace spans the submitter and the worker. Task spans
 // follow version 1.44.0 of the semantic conventions for messaging. The package uses the
-// OpenTelemetry API only; the program installs an SDK. docs/tracing.md in the repository lists the
+// OpenTelemetry API only; the program installs an SDK. The [manual] lists the
 // spans and their parents.
 //
 // # Spans
@@ -34,4 +34,6 @@
 //
 // They measure the same as the built-in metrics of those names, except that every volatile task is timed.
 // The gauges and the count of dropped carries are in /metrics only.
+//
+// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/tracing.md
 package otelclatter

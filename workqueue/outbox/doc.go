@@ -4,7 +4,7 @@
 // turns each committed row into exactly one task. Handlers still run at least once.
 //
 // It works on PostgreSQL, MariaDB and SQLite with the caller's driver, and uses no prepared
-// transactions and no session state. See docs/outbox.md for failovers, restores and monitoring.
+// transactions and no session state. See the [manual] for failovers, restores and monitoring.
 //
 // A row is parked if its predecessor is forgotten, its group has ended, its saga ID or OnceKey was used
 // for something else, or it is damaged. It waits if an option needs a newer cluster version. Rows that wait for one
@@ -13,4 +13,6 @@
 //
 // Each table has two keys under "clatter.outbox/". Delete them only after the table is retired, because a
 // cluster without them counts as new, and gets all kept rows again.
+//
+// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/outbox.md
 package outbox

@@ -5,7 +5,7 @@
 // Byzantine mode is experimental and has had no security audit.
 //
 // Give each replica its own process, because CometBFT exits or panics on some
-// corrupt stores. The command clatter-bft is such a process. See docs/byzantine.md.
+// corrupt stores. The command clatter-bft is such a process. See [Byzantine mode].
 //
 // # Charters and keys
 //
@@ -101,4 +101,6 @@
 //	go test ./internal/engine -run RandomFaults -chaos 2m
 //	go test ./internal/engine -run HostileProposer -hostile.turns 1000 -hostile.seed 7
 //	go test ./internal/engine -tags stock -run '^$' -bench 'Writes|ViewChange' -benchtime 100x
+//
+// [Byzantine mode]: https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md
 package replica
