@@ -33,8 +33,8 @@ type EngineConfig struct {
 	// SubmitOnly is for the ledger of another site: it refuses workers and volatile queues.
 	SubmitOnly bool
 
-	hiddenRole
-	clock func() time.Duration // of loans: time since any moment; default package time's and that of suspends
+	hiddenRole `yaml:"-"`
+	clock      func() time.Duration // of loans: time since any moment; default package time's and that of suspends
 }
 
 // hiddenRole is the part of an EngineConfig that only this module sets.

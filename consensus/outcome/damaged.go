@@ -12,7 +12,7 @@ type DamagedError struct {
 	Offset int64 // 0 for a file that has one checksum for all of its bytes
 	Reason string
 
-	hiddenCause
+	hiddenCause `yaml:"-"`
 }
 
 type hiddenCause = hidden.Field[error]

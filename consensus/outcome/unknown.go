@@ -16,7 +16,7 @@ import (
 //
 // An UnknownError is not safe for concurrent use.
 type UnknownError struct {
-	hiddenCall
+	hiddenCall `yaml:"-"`
 }
 
 type hiddenCall = hidden.Field[call]

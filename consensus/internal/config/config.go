@@ -116,7 +116,7 @@ type Config struct {
 	// Logger receives what happens. Default slog.Default().
 	Logger *slog.Logger
 
-	hiddenHooks
+	hiddenHooks `yaml:"-"`
 }
 
 // hiddenHooks keeps further callbacks out of the API, because package consensus publishes Config.

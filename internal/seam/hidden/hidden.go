@@ -6,8 +6,10 @@
 //	type hiddenOptions = hidden.Field[options]
 //
 //	type Config struct {
-//		hiddenOptions
+//		hiddenOptions `yaml:"-"`
 //	}
+//
+// A type that users may encode needs the tag, because the YAML package panics at an unexported embedded field.
 //
 // Another package then uses the exported fields and methods of options through hidden.Of(&cfg). The type's
 // own package writes hidden.Of(&cfg.hiddenOptions), or else the linter reports the field as unused.
