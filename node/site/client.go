@@ -118,7 +118,12 @@ func (c *client) Query(ctx context.Context, q *command.Query) (command.Result, e
 	return c.observe(ctx, hooks.Read, &call{frame: frame{kind: frameQuery, body: command.Encode(q)}})
 }
 
+// QueryStale answers a QueryTurn with the code Unknown, as a node without a replica does. Asking a
+// gateway's replica would save no round trip between the sites, and the next gateway may be behind it.
 func (c *client) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
+	if q.Kind == command.QueryTurn {
+		return command.Result{Code: command.Unknown}, nil
+	}
 	f := frame{kind: frameQuery, args: [3]uint64{uint64(s.MaxAge), uint64(s.AtLeast)}, body: command.Encode(q)}
 	return c.observe(ctx, hooks.StaleRead, &call{frame: f, asked: s})
 }
