@@ -103,9 +103,6 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 // blocked its other keys while it waits for a distant node, further calls would give way on those, and
 // soon all keys would wait for that node.
 func (c *contention) wait(ctx context.Context, queues *turn.Queues, a turn.Attempt) turn.Grant {
-	if len(c.yielded) > 0 {
-		c.caller.Decline()
-	}
 	partial := c.partial == nil && len(c.yielded) > 0 && len(c.yielded) < len(a.Written)
 	if partial {
 		c.partial, a.Written, a.Changed = c.yielded, c.yielded, nil

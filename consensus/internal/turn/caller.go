@@ -59,23 +59,30 @@ func (qs *Queues) keys(a Attempt) []string {
 // Wait waits until it is the caller's turn to repeat an attempt. It returns None if ctx ends first
 // or no turn can be had. [Caller.Done] must be called in either case.
 func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
-	c.Release(nil, false)
 	keys := qs.keys(a)
 	if len(keys) == 0 || a.Took > MaxAttempt {
+		c.Release(nil, false)
 		return None
 	}
 	if c.queue == nil {
 		c.queues, c.queue = qs, qs.join(keys, a.Key)
 	}
 	q, crowded := c.queue, false
-	select {
-	case q.slot <- struct{}{}:
-	default:
-		crowded = true
+	if !a.Lost && c.stop() {
+		// It gave way in its turn, and stays ahead of the node's other callers. A claim that was only
+		// changed would keep its place too, and so overtake the claims for its new keys.
+		qs.withdraw(q)
+	} else {
+		c.Release(nil, false)
 		select {
 		case q.slot <- struct{}{}:
-		case <-ctx.Done():
-			return None
+		default:
+			crowded = true
+			select {
+			case q.slot <- struct{}{}:
+			case <-ctx.Done():
+				return None
+			}
 		}
 	}
 	// A turn may have to cover a first run, the wait for the turn and a second run.
@@ -129,15 +136,6 @@ func (c *Caller) Release(checks []command.Check, committed bool) {
 	}
 	c.queues.mu.Unlock()
 	<-c.queue.slot
-}
-
-// Decline gives the caller's turn back unused. A claim that was only changed would keep its place, and
-// so overtake the claims for its new keys.
-func (c *Caller) Decline() {
-	if c.stop() {
-		c.queues.withdraw(c.queue)
-		<-c.queue.slot
-	}
 }
 
 // stop reports whether the caller still has the queue's slot, which it must then pass on.
