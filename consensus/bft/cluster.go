@@ -190,8 +190,12 @@ func (c *cluster) Query(ctx context.Context, q *command.Query) (command.Result, 
 	return c.send(ctx, &call{Call: wire.Call{Kind: wire.CallQuery, Body: command.Encode(q)}})
 }
 
-// QueryStale is Query, because the state of a single replica cannot be trusted.
+// QueryStale is Query, because the state of a single replica cannot be trusted. It answers a QueryTurn
+// with the code Unknown, as a node without a replica does.
 func (c *cluster) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
+	if q.Kind == command.QueryTurn {
+		return command.Result{Code: command.Unknown}, nil
+	}
 	res, err := c.Query(ctx, q)
 	if err == nil && (res.Code == command.OK || res.Code == command.NotFound) && res.Rev < s.AtLeast {
 		return command.Result{}, fmt.Errorf("%w: revision %d has not happened: the cluster is at %d", consensus.ErrStale, s.AtLeast, res.Rev)

@@ -50,7 +50,7 @@ func TestADistantNodeNeitherStallsTheOthersNorStarves(t *testing.T) {
 		nodes int
 		least float64 // share of their rate that the near nodes keep
 	}{
-		"a voter":                  {3, 0.3},
+		"a voter":                  {3, 0.4},
 		"a node without a replica": {4, 0.1},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -43,7 +43,8 @@ type TxnOption interface{ txn(*request) }
 // The revision is that of the last change, 0 if there was none.
 //
 // From cluster version 4 on, nodes whose transactions keep conflicting take turns, so that each gets
-// an equal share of the commits. If ctx ends after conflicts, the error counts them and names the key.
+// an equal share of the commits while the contention lasts. If ctx ends after conflicts, the error counts
+// them and names the key.
 // If nothing happened it is [consensus.ErrNoQuorum], as after any deadline, and also
 // [consensus.ErrContended] if most of the time went on conflicts and on waiting for turns.
 //
@@ -198,6 +199,9 @@ func (tx *Tx) Get(key string) (Entry, error) {
 		return was.entry, was.err
 	}
 	now := tx.kv.get(tx.ctx, key, read{least: tx.least})
+	if tx.least != 0 && errors.Is(now.err, consensus.ErrStale) { // the node has lost its replica
+		now = tx.kv.get(tx.ctx, key, read{})
+	}
 	e, err := now.entry, now.err
 	if err == nil || errors.Is(err, ErrNotFound) {
 		tx.reads[full] = now

@@ -18,8 +18,8 @@ type Image struct {
 	Saved   map[RecordID]SavedRecord // unless Number is set
 	Version uint8
 
-	// Number is optional. It gives each record a number of its own, and records that change together
-	// have close numbers. They are then saved side by side, which spares most cache misses in a large table.
+	// Number is optional. It gives each record a number that never changes and is never reused, and records that
+	// change together have close numbers. They are then saved side by side, which spares most cache misses in a large table.
 	Number func(RecordID) uint64
 	pages  map[uint64]*[pageRecords]SavedRecord
 

@@ -43,3 +43,30 @@ func TestCallersWithAKeyInCommonShareOneQueue(t *testing.T) {
 	require.NotSame(t, first, qs.join([]string{"account/1"}, "account/1"))
 	require.Same(t, first, qs.join([]string{"account/1", "total"}, "account/1"), "the longer queue wins")
 }
+
+// freeCluster grants every turn at once.
+type freeCluster struct{ stuckCluster }
+
+func (freeCluster) QueryStale(context.Context, *command.Query, protocol.Staleness) (command.Result, error) {
+	return command.Result{Body: command.Encode(&command.TurnPlace{})}, nil
+}
+
+func TestACallerThatGivesWayInItsTurnStaysAheadOfItsOwnNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		qs, hot := Of(NewOwner(freeCluster{})), Attempt{Key: "hot", Written: []string{"hot"}}
+		var first, second Caller
+		require.Equal(t, Local, first.Wait(t.Context(), qs, hot))
+		partial := first.queue.claim.ID
+		served := make(chan Grant, 1)
+		go func() { served <- second.Wait(t.Context(), qs, hot) }()
+		synctest.Wait()
+
+		require.Equal(t, Local, first.Wait(t.Context(), qs, Attempt{Key: "other", Written: []string{"hot", "other"}}))
+		require.Empty(t, served)
+		require.NotEqual(t, partial, first.queue.claim.ID, "the wider claim must queue anew")
+		first.Release([]command.Check{{Key: "hot"}, {Key: "other"}}, true)
+		first.Done(true, 0)
+		require.Equal(t, Local, <-served)
+		second.Done(false, 0)
+	})
+}
