@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -18,7 +20,7 @@ const (
 	largeStateFor = 2 * time.Minute // the longest that filling or emptying may take
 )
 
-// besideKeys writes a million keys, and then has 64 callers write for long enough to cause snapshots.
+// besideKeys writes a million keys, and then has 64 callers write until every member has made a snapshot.
 func besideKeys(ctx context.Context, b *bench) error {
 	d, err := b.open(ctx, layout{})
 	if err != nil {
@@ -28,11 +30,36 @@ func besideKeys(ctx context.Context, b *bench) error {
 		if _, err := askAll[None](ctx, d.apps, "FillKeys", nothing, largeStateFor); err != nil {
 			return err
 		}
-		writers := *b
-		writers.Settings.Time, writers.Settings.Profile = max(b.Settings.Time, 10*time.Second), "" // the witness has the profile
-		_, err := writers.runLoad(ctx, d.apps, loadWrites, 64)
-		return err
+		writers, filled := *b, time.Now()
+		writers.Settings.Time, writers.Settings.Profile = 5*time.Second, "" // the witness has the profile
+		for time.Since(filled) < largeStateFor {
+			if _, err := writers.runLoad(ctx, d.apps, loadWrites, 64); err != nil {
+				return err
+			}
+			if done, err := d.snapshotsSince(filled); done || err != nil {
+				return err
+			}
+		}
+		return errors.New("a member has made no snapshot")
 	})
+}
+
+// snapshotsSince reports whether every member has written a snapshot. clatter and etcd name those files alike.
+func (d *deployment) snapshotsSince(t time.Time) (bool, error) {
+	for i := range members {
+		found := false
+		err := filepath.Walk(filepath.Join(d.layout.Dir, memberName(i)), func(path string, info fs.FileInfo, err error) error {
+			found = found || err == nil && filepath.Ext(path) == ".snap" && info.ModTime().After(t)
+			if errors.Is(err, fs.ErrNotExist) { // the member has just deleted it
+				return nil
+			}
+			return err
+		})
+		if !found || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // besideTasks submits a million tasks, and then starts their handlers. Both phases cause snapshots.

@@ -46,7 +46,7 @@ var rows = []row{
 	{name: "failover", title: "Leader killed until the next write", alone: failover, headline: true},
 	{name: "takeover/10s", title: "Holder killed until the next has its lock, TTL of 10 s", alone: takeover(10 * time.Second), once: true},
 	{name: "takeover/3s", title: "The same with a TTL of 3 s", alone: takeover(3 * time.Second), once: true},
-	{name: "pause", title: "Longest lock call while a million keys are written", alone: besideKeys, once: true},
+	{name: "pause", title: "Longest lock call while a million keys are written and snapshotted", alone: besideKeys, once: true},
 	{name: "durable", title: "Durable tasks, 64 callers", alone: durableTasks, headline: true},
 	{name: "tasks", title: "Durable tasks", suite: taskSuite, once: true},
 	{name: "outbox", title: "Tasks in SQL transactions", suite: outboxSuite, once: true},
