@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 var (
@@ -68,7 +70,7 @@ func selected(row int) (columns []condition) {
 		return conditions
 	}
 	usual := []string{"own_prefix"}
-	if !testing.Short() {
+	if testsize.All() {
 		usual = append(usual, "full_keys", "restore", "rolling_restart")
 	}
 	for i, cond := range conditions {

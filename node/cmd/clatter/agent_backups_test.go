@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -53,6 +54,7 @@ func TestAnAgentRefusesBackupSettingsThatCannotWork(t *testing.T) {
 }
 
 func TestASurvivorIsSavedWithoutAQuorum(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, path := newCluster(t, 3), filepath.Join(t.TempDir(), "survivor")
 	c.ok(t, "kv", "put", "color", "red")

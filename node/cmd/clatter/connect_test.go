@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/internal/doctor"
 	"github.com/clatter-go/clatter/node/internal/hostaddr"
 )
@@ -114,6 +115,7 @@ func TestACommandIsNeverAMember(t *testing.T) {
 }
 
 func TestACommandDoesNotCompleteABootstrap(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 1, "--expect=3")
 	c.start(t, "events").await(t, "present") // with it and each of the following, three nodes are running

@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestKVKeepsBinaryValuesAndChecksConditions(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	const value = "\x00\xff\x1b[2J\r\n"
@@ -75,6 +77,7 @@ func TestKVWatchPrintsPutsAndExpiries(t *testing.T) {
 }
 
 func TestKVReadsKeepsAndExtendsATTLWhileOneKeyIsWatched(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	c.fails(t, exitNotFound, "kv", "get", "ttl/a", "--ttl")

@@ -33,6 +33,7 @@ func awaitWaiters(t *testing.T, c *cluster, name string, want int) {
 }
 
 func TestLockPassesOnStreamsTokenAndStatus(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	script := filepath.Join(t.TempDir(), "script")

@@ -11,9 +11,11 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestLocksShowsHoldersWaitersAndTheGraph(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	m := c.node(t).Mutex("show/a")

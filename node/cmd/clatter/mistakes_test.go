@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/workqueue"
@@ -64,6 +65,7 @@ func TestErrorsDoNotQuoteAWrongFile(t *testing.T) {
 }
 
 func TestAnUndecodableTaskIsExplained(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.agents[0].await(t, "the node is ready")

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 const testPolicy = `roles:
@@ -51,6 +53,7 @@ func TestPolicyCheckExplainsItsVerdict(t *testing.T) {
 }
 
 func TestAnAgentReloadsItsPolicyAndDoctorShowsWhatIsWrong(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	path := replaceFile(t, filepath.Join(t.TempDir(), "policy.yaml"), testPolicy)
 	c := newCluster(t, 1, "--policy-file", path, "--http=127.0.0.1:0")

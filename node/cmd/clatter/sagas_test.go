@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
 func TestSagasAreListedShownRedrivenAndAborted(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	type order struct{ Item string }
 	c := shared(t)
@@ -97,6 +99,7 @@ func TestTheRunsOfASagaWithoutWorkersAreReportedAndCanBeDiscarded(t *testing.T) 
 }
 
 func TestSagaRunsAreSignaledSkippedForcedBackAndRedrivenTogether(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	name := "orders/" + rand.Text()

@@ -7,10 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestSchedulesArePausedAndRun(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	q, err := workqueue.Open[int64](c.node(t), "audits", workqueue.Config{})

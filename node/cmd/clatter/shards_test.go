@@ -7,10 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 func TestShardsAreListedAndSteered(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.node(t)

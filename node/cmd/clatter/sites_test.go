@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"
 )
@@ -16,6 +17,7 @@ import (
 const testSiteSecret = "fedcba9876543210fedcba9876543210"
 
 func TestAgentsConnectSitesMirrorKeysAndAnswerDNS(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	require.Contains(t, shared(t).ok(t, "sites"), "no gateway")
 	gateway := []string{"--site-listen=127.0.0.1:0", "--site-secret=" + testSiteSecret}

@@ -8,10 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestSeveralTasksAreListedAndChanged(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, ctx := shared(t), t.Context()
 	q, err := workqueue.Open[string](c.node(t), "several", workqueue.Config{})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -21,6 +22,7 @@ type invoice struct {
 }
 
 func TestTasksAreSubmittedShownAndRedriven(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	const payload = `{"Number": 9007199254740993, "Due": {"$time": "2030-01-02T15:04:05Z"}}`
@@ -73,6 +75,7 @@ func TestTasksAreSubmittedShownAndRedriven(t *testing.T) {
 }
 
 func TestQueuesArePausedPurgedAndDeleted(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, ctx := shared(t), t.Context()
 	q, err := workqueue.Open[int](c.node(t), "chores", workqueue.Config{Concurrency: 4})

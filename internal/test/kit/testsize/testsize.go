@@ -24,6 +24,9 @@ func Pick[T any](usual, long T) T {
 	return usual
 }
 
+// All reports whether large tests run without being selected. A test can use it to leave out its large part.
+func All() bool { return os.Getenv(variable) != "" && !testing.Short() }
+
 // Medium skips the test under -short. Use it from about 0.1 s.
 func Medium(t testing.TB) {
 	t.Helper()
