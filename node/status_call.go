@@ -34,7 +34,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		}
 		answer.Raft, answer.Time, answer.Pace, answer.Strangers = Status(n.engine.Status()), time.Now(), pace.String(), n.engine.Strangers()
 		answer.Policy, answer.BadFiles, answer.Backups = operator.PolicyNone, n.host.Files.Problems(), n.backupStatus()
-		answer.Certificates = n.host.Files.Certificates()
+		answer.Certificates, answer.LibraryVersion = n.host.Files.Certificates(), operator.LibraryVersion()
 		if n.rules != nil {
 			answer.Policy = n.rules.digest()
 		}

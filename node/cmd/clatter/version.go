@@ -22,6 +22,9 @@ type versionInfo struct {
 	BuildLevel     int            `json:"build_level"`
 	ClusterVersion int            `json:"cluster_version,omitempty"`
 	BuildLevels    map[string]int `json:"build_levels,omitempty"` // of the live members
+
+	// LibraryVersions has those of the live members that report one.
+	LibraryVersions map[string]string `json:"library_versions,omitempty"`
 }
 
 // programVersion is the module version that go install has recorded.
@@ -38,7 +41,11 @@ func versionCommand(a *app) *cobra.Command {
 		Use:   "version",
 		Short: "Show the versions of this program and of the cluster",
 		Long: `Show the version of this program. If an address is set, also show the cluster
-version and each member's build level, which is the highest version it supports.`,
+version and, for each member, its version of the library and its build level,
+which is the highest cluster version it supports.
+
+The library version is missing for a member that is below build level 5, does not
+answer, or requires a permission that you lack.`,
 		GroupID: groupOperate,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			info := versionInfo{Version: programVersion(), Go: runtime.Version(), BuildLevel: version.Newest}
@@ -58,11 +65,13 @@ version and each member's build level, which is the highest version it supports.
 			}
 			info.ClusterVersion, info.BuildLevels = raft.ClusterVersion, map[string]int{}
 			own.add("Cluster version", unlessZero(info.ClusterVersion))
-			levels := newTable("NODE", "BUILD LEVEL")
-			for _, m := range a.doctor(n).Members(raft) {
+			members := a.doctor(n).Members(raft)
+			info.LibraryVersions = a.doctor(n).LibraryVersions(cmd.Context(), members)
+			levels := newTable("NODE", "BUILD LEVEL", "LIBRARY")
+			for _, m := range members {
 				if m.Up() {
 					info.BuildLevels[m.Name] = m.BuildLevel
-					levels.add(m.Name, unlessZero(m.BuildLevel))
+					levels.add(m.Name, unlessZero(m.BuildLevel), info.LibraryVersions[m.Name])
 				}
 			}
 			return a.print(info, own, levels)

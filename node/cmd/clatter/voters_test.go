@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -113,6 +114,8 @@ func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
 	c.json(t, &info, "version")
 	require.Equal(t, 1, info.ClusterVersion)
 	require.Equal(t, map[string]int{"n1": version.Newest}, info.BuildLevels)
+	require.Equal(t, map[string]string{"n1": info.Version}, info.LibraryVersions, "the agent is the same program")
+	require.Regexp(t, fmt.Sprintf(`n1 +%d +%s`, version.Newest, regexp.QuoteMeta(info.Version)), c.ok(t, "version"))
 	require.True(t, c.finds(t, "upgrade"))
 
 	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), fmt.Sprint("from 1 to ", version.Newest))

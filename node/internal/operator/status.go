@@ -34,6 +34,9 @@ type Details struct {
 
 	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
 
+	// LibraryVersion is the result of [LibraryVersion]. Builds below level 5 leave it out.
+	LibraryVersion string `json:"library_version,omitempty"`
+
 	// Policy is PolicyNone, PolicyFunc or a digest of the policy in force. The first two releases leave it out.
 	Policy string `json:"policy,omitempty"`
 
