@@ -53,7 +53,8 @@ func findBuilds() error {
 		level := version.First + len(releases)
 		releases = append(releases, &build{name: filepath.Base(dir)[:7], level: level, dir: dir, tag: fmt.Sprint("release", level), programs: map[string]string{}})
 	}
-	if len(releases) != version.Released {
+	// A commit cannot list itself, so the one that closes a version is missing from the list.
+	if len(releases) != version.Released && (version.Released != version.Newest || len(releases) != version.Released-1) {
 		return fmt.Errorf(".ci/releases.txt lists %d releases, but version.Released is %d", len(releases), version.Released)
 	}
 	return os.Setenv("GOWORK", "off")
@@ -94,6 +95,15 @@ func eachRelease(t *testing.T, test func(*testing.T, *build)) {
 
 // everyRelease runs a test for each release in parallel.
 func everyRelease(t *testing.T, test func(*testing.T, *build)) { forBuilds(t, releases, test) }
+
+// everyWriter is everyRelease, and without -short it adds the checkout. That runs the features of the
+// dataset that no listed release has.
+func everyWriter(t *testing.T, test func(*testing.T, *build)) {
+	everyRelease(t, test)
+	if !testing.Short() {
+		forBuilds(t, []*build{checkout}, test)
+	}
+}
 
 func forBuilds(t *testing.T, builds []*build, test func(*testing.T, *build)) {
 	for _, r := range builds {

@@ -88,7 +88,7 @@ func parallel(t *testing.T, name string, test func(*testing.T)) {
 
 func TestTheLogOfAReleaseThatWasKilledUnderLoadOpens(t *testing.T) {
 	t.Parallel()
-	everyRelease(t, func(t *testing.T, r *build) {
+	everyWriter(t, func(t *testing.T, r *build) {
 		all, journal := startForData(t, r), writeFile(t, "journal", "")
 		initial := all[0].newestSnapshot()
 		manifests := []string{all[0].fill(r)}
@@ -137,7 +137,7 @@ func fillSnapshotAndLog(t *testing.T, r *build) (all []*process, manifests []str
 
 func TestTheSnapshotsAndBackupsOfAReleaseOpen(t *testing.T) {
 	t.Parallel()
-	everyRelease(t, func(t *testing.T, r *build) {
+	everyWriter(t, func(t *testing.T, r *build) {
 		all, manifests, backup := fillSnapshotAndLog(t, r)
 		recovered, _ := recoverBest(t, checkout, all)
 		parallel(t, "directories", func(t *testing.T) { verify(reopen(t, all), manifests) })
@@ -160,7 +160,7 @@ func TestTheDataOfAReleaseSurvivesFinalization(t *testing.T) {
 
 func TestTheBackupStoreOfAReleaseOpens(t *testing.T) {
 	t.Parallel()
-	everyRelease(t, func(t *testing.T, r *build) {
+	everyWriter(t, func(t *testing.T, r *build) {
 		if r.level < version.Third {
 			t.Skip("the release has no backup store")
 		}

@@ -12,29 +12,28 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The latest release writes its golden files, to the directory in $CLATTER_GOLDEN if that is set.
-func TestTheReleaseWritesGoldenFiles(t *testing.T) {
+// The checkout writes the golden files of its version, to the directory in $CLATTER_GOLDEN if that is set.
+func TestTheCheckoutWritesGoldenFiles(t *testing.T) {
 	slow(t)
 	out := os.Getenv("CLATTER_GOLDEN")
 	if out == "" {
 		out = t.TempDir()
 	}
-	r := newest()
-	p := r.start(t, 1, "-rare-snapshots")[0]
+	p := checkout.start(t, 1, "-rare-snapshots")[0]
 	save := func(name string) {
 		p.kill()
-		run(t, r.agent(t), "-dir", p.dir, "-recover-to", filepath.Join(out, name+".recovered"))
+		run(t, checkout.agent(t), "-dir", p.dir, "-recover-to", filepath.Join(out, name+".recovered"))
 		var archive bytes.Buffer
 		w := zip.NewWriter(&archive)
 		require.NoError(t, w.AddFS(os.DirFS(p.dir)))
 		require.NoError(t, w.Close())
 		require.NoError(t, os.WriteFile(filepath.Join(out, name+".zip"), archive.Bytes(), 0o600))
 	}
-	p.fill(r, "large")
+	p.fill(checkout, "large")
 	p.must("backup " + filepath.Join(out, "backup"))
 	save("log")
 
-	p.restart(r)
+	p.restart(checkout)
 	snapshot(t, p)
 	p.must("add tail")
 	save("snapshot")

@@ -63,6 +63,7 @@ type manifest struct {
 // dataset is some data of every feature, under a prefix. Verifying consumes it.
 type dataset struct {
 	*node.Node
+	config       node.Config // of the node
 	ctx          context.Context
 	path, prefix string // the prefix is the base name of the manifest's path
 	filling      bool
@@ -74,16 +75,16 @@ type dataset struct {
 	manifest
 }
 
-func fill(ctx context.Context, n *node.Node, path string, level int, options []string) {
-	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
+func (a *agent) fill(ctx context.Context, path string, level int, options []string) {
+	d := &dataset{Node: a.node, config: a.config, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
 	d.manifest = manifest{Level: level, Schedules: !slices.Contains(options, "no-schedules"), Large: slices.Contains(options, "large"), Notes: map[string]json.RawMessage{}}
 	d.ClockLag = d.clockLag()
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
 	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))
 }
 
-func verify(ctx context.Context, n *node.Node, path string, options []string) {
-	d := &dataset{Node: n, ctx: ctx, path: path, prefix: filepath.Base(path)}
+func (a *agent) verify(ctx context.Context, path string, options []string) {
+	d := &dataset{Node: a.node, config: a.config, ctx: ctx, path: path, prefix: filepath.Base(path)}
 	d.restored, d.succeeded, d.busy = slices.Contains(options, "restored"), slices.Contains(options, "succeeded"), slices.Contains(options, "busy")
 	check(json.Unmarshal(must(os.ReadFile(path)), &d.manifest))
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.read, f.use} })

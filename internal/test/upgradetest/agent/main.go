@@ -69,7 +69,7 @@ func run() error {
 	if *crashAt == afterApply {
 		go crashOnceFinalized(n)
 	}
-	a := &agent{node: n}
+	a := &agent{node: n, config: cfg}
 	serve(a.answer)
 	if a.load != nil {
 		a.load.stop()
@@ -80,8 +80,9 @@ func run() error {
 }
 
 type agent struct {
-	node *node.Node
-	load *load
+	node   *node.Node
+	config node.Config
+	load   *load
 }
 
 // answer runs one command and returns its result as JSON.
@@ -118,10 +119,10 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 	case "saga":
 		return sagaCommand(ctx, n, arg)
 	case "fill": // MANIFEST LEVEL [no-schedules] [large]
-		fill(ctx, n, arg, must(strconv.Atoi(args[1])), args)
+		a.fill(ctx, arg, must(strconv.Atoi(args[1])), args)
 		return "null", nil
 	case "verify": // MANIFEST [restored] [succeeded] [busy]
-		verify(ctx, n, arg, args)
+		a.verify(ctx, arg, args)
 		return "null", nil
 	case "backup":
 		var backup bytes.Buffer
