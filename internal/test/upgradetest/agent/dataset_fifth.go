@@ -46,13 +46,16 @@ func useShares(d *dataset) {
 
 var retentions = wq.Config{Retention: 3 * late, DeadRetention: 1000 * late}
 
-// fillRetentions stores retentions that are longer than the defaults, and a task that each applies to.
+// fillRetentions stores the retentions of a newer process that has left. They must outlast the shorter
+// ones of this process.
 func fillRetentions(d *dataset) {
-	q := queue(d, "retentions", retentions)
-	must(q.Submit(d.ctx, "done"))
-	finishTasks(d, q, "done")
+	q := queue(d, "retentions", wq.Config{Retention: 2 * late, DeadRetention: 2 * late})
 	must(q.Submit(d.ctx, "dead"))
 	check(must(q.Reserve(d.ctx, late)).Nack(d.ctx, wq.ErrDead))
+	n := startWorker(d, "newer")
+	must(must(wq.Open[string](n, d.name("retentions"), retentions)).Submit(d.ctx, "done"))
+	check(n.Leave(d.ctx))
+	finishTasks(d, q, "done")
 }
 
 func readRetentions(d *dataset) {
