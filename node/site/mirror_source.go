@@ -27,7 +27,7 @@ import (
 const followSuffix = "follow"
 
 // reformedTerms is the rise of the Raft term from which a source counts as re-formed after the loss of
-// its majority. Re-forming adds 1,000 to the highest term that a survivor knows, and keeps the genesis.
+// its majority. Re-forming keeps the genesis, and raises the term by at least 1,000 (protocol 40).
 const reformedTerms = 500
 
 // termRefresh is how often a mirror asks for the source's term, so that elections do not add up to
