@@ -15,7 +15,7 @@
 //     for good. The first release silently ignores appended fields and snapshot sections.
 //   - The state hash covers results and events. A new error text, an appended field, a new enum value, a
 //     changed default limit, a stricter Check and a bug fix in Apply are all rule changes.
-//   - Versions 1 to 4 are released and closed, so changes go into version 5. Byzantine mode stays at
+//   - Versions up to version.Released are closed, so changes go into a later one. Byzantine mode stays at
 //     version 2, and a test fails if a message that it accepts gains a newer field.
 //   - Until a cluster is finalized, nodes write only the old formats: entries, snapshots, files,
 //     backups, streams, and the keys of latches and of package once.

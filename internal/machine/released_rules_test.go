@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-var recordLogs = flag.Bool("record", false, "record the logs of this build's newest cluster version; run it in a checkout of the release")
+var recordLogs = flag.Bool("record", false, "record the logs of this build's newest cluster version; set it to close that version")
 
 func releasedLogsFile(v int) string { return fmt.Sprintf("testdata/v%d/logs.gob.gz", v) }
 

@@ -13,10 +13,10 @@ import (
 
 func TestTheStateThatEachReleaseWroteIsReadWhole(t *testing.T) {
 	testsize.Medium(t)
-	for v := version.Third; v <= max(version.Released, version.Third); v++ {
+	for v := version.Third; v <= version.Released; v++ {
 		t.Run(fmt.Sprint("v", v), func(t *testing.T) {
 			state, err := aged.Recorded(v)
-			require.NoError(t, err, "record the state of each release; see docs/testing-clatter.md")
+			require.NoError(t, err, "record the state of each release; see CONTRIBUTING.md")
 			requireReadWhole(t, state)
 		})
 	}
