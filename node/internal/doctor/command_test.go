@@ -96,9 +96,16 @@ func TestFinalizeIsAdvisedOnlyWhereItWouldSucceed(t *testing.T) {
 	const finalize = "'clatter version finalize'"
 	e := upgraded(version.Newest)
 	require.Contains(t, findingOf(t, e, "upgrade").Action, finalize)
+	e.Members[0].Note.FinalizeAfter = -1
+	require.NotContains(t, findingOf(t, e, "upgrade").Action, "Wait")
 	e.Members[2].State = membership.StateFailed
 	require.Contains(t, findingOf(t, e, "upgrade").Action, "Start or remove c first")
 	require.NotContains(t, findingOf(t, upgraded(version.Newest-1), "upgrade").Action, finalize)
+
+	e = upgraded(version.Newest)
+	e.NoQuorum = consensus.ErrNoQuorum
+	e.checkVersions()
+	require.Empty(t, e.findings, "a cluster that serves no calls may only be waiting for its backup")
 }
 
 func TestFailedMembersThatDelayFinalizingAreNamed(t *testing.T) {

@@ -69,34 +69,46 @@ func (e *examination) checkVersions() {
 	switch current := e.Raft.ClusterVersion; {
 	case len(older) > 0:
 		e.report(Note, "upgrade", "Finish the upgrade, or roll it back.", "%s running an older build than the other nodes.", namesAre(older))
-	case current != 0 && current < newest:
-		action := "Wait for FinalizeAfter, or run 'clatter version finalize' once you will not roll back."
+	case current != 0 && current < newest && e.NoQuorum == nil: // a new cluster is at version 1 until it has restored its store
+		step := "Wait for FinalizeAfter, or "
+		if len(e.manualHolders()) > 0 {
+			step = "To finish the upgrade, "
+		}
+		action := step + "run 'clatter version finalize' once you will not roll back."
 		if down := e.Names(func(m Member) bool { return !m.Up() && m.Role != RoleClient }); len(down) > 0 {
 			action = "Start or remove " + someNames(down) + " first. The version cannot be raised while a voter or standby is down."
 		} else if newest != version.Newest { // the command asks for its own build level
-			action = "Wait for FinalizeAfter, or install the clatter program of the nodes' build, which can finalize the upgrade."
+			action = step + "install the clatter program of the nodes' build, which can finalize the upgrade."
 		}
 		e.report(Note, "upgrade", action, "All nodes support cluster version %d, but the cluster is at version %d.%s", newest, current, e.finalizeDelays(newest))
 	}
 }
 
+// absent reports whether m is listed as failed, and no live member has its address.
+func (e *examination) absent(m Member) bool {
+	return !m.Up() && !slices.ContainsFunc(e.Members, func(o Member) bool { return o.Up() && o.Addr != "" && o.Addr == m.Addr })
+}
+
+// manualHolders returns the names of the members that keep the version from rising by itself.
+func (e *examination) manualHolders() []string {
+	return e.Names(func(m Member) bool { return (m.Up() || e.absent(m)) && m.Note.FinalizeAfter < 0 })
+}
+
 // finalizeDelays names the members that hold or delay the automatic rise to a version.
 func (e *examination) finalizeDelays(to int) (text string) {
 	var wait time.Duration
-	taken := map[string]bool{}
 	for _, m := range e.Members {
 		if m.Up() {
-			wait, taken[m.Addr] = max(wait, m.Note.FinalizeAfter), m.Addr != ""
+			wait = max(wait, m.Note.FinalizeAfter)
 		}
 	}
-	absent := func(m Member) bool { return !m.Up() && !taken[m.Addr] }
-	if names := e.Names(func(m Member) bool { return (m.Up() || absent(m)) && m.Note.FinalizeAfter < 0 }); len(names) > 0 {
+	if names := e.manualHolders(); len(names) > 0 {
 		text += " " + namesAre(names) + " holding it with a manual FinalizeAfter."
 	}
-	if names := e.Names(func(m Member) bool { return absent(m) && m.BuildLevel != 0 && m.BuildLevel < to }); len(names) > 0 {
+	if names := e.Names(func(m Member) bool { return e.absent(m) && m.BuildLevel != 0 && m.BuildLevel < to }); len(names) > 0 {
 		text += " " + namesAre(names) + " listed as failed with an older build, which finalizing locks out, so the leader waits at least an hour."
 	}
-	if names := e.Names(func(m Member) bool { return absent(m) && m.Note.FinalizeAfter > wait }); len(names) > 0 {
+	if names := e.Names(func(m Member) bool { return e.absent(m) && m.Note.FinalizeAfter > wait }); len(names) > 0 {
 		text += " " + namesAre(names) + " listed as failed with a longer FinalizeAfter, which still applies."
 	}
 	return text
