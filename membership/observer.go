@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -25,6 +26,8 @@ import (
 // errObserver stops memberlist from taking a node into its table, which therefore stays empty: an
 // exchange of states gets the other side's table and tells it nothing.
 var errObserver = errors.New("an observer does not gossip")
+
+const otherCluster = "membership: a seed belongs to another cluster of the same name and secret: check Join, or restart this client if that cluster has replaced its own"
 
 // Observe returns a List that shows the members without becoming one. It is for clients and tools:
 // no member learns of it, so it causes no events, and it may end in any way without being missed.
@@ -206,10 +209,17 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 }
 
 // mirror applies the list of a member, unless that member is not in the cluster that this node has found.
+// It warns of a member that is in another one.
 func (o *observer) mirror(from string, members []*entry) bool {
 	l := o.seeker.list
 	i := slices.IndexFunc(members, func(e *entry) bool { return e.name == from })
-	if own := l.cluster(); i < 0 || own != 0 && members[i].meta.note.Cluster != own {
+	if i < 0 {
+		return false
+	}
+	if own, theirs := l.cluster(), members[i].meta.note.Cluster; own != 0 && theirs != own {
+		if theirs != 0 {
+			l.logs.say(line{level: slog.LevelWarn, text: otherCluster, attrs: []slog.Attr{slog.String("seed", display.Name(from))}, rare: true})
+		}
 		return false
 	}
 	l.change(func(r *roster, now time.Time) []Event { return r.mirror(members, now) })

@@ -368,6 +368,29 @@ func TestRunOfAClientEndsWhenItsClusterIsReplaced(t *testing.T) {
 	})
 }
 
+// The old voters have directories and may return, so the client keeps waiting for them.
+func TestAClientSaysThatANewClusterHasItsSeeds(t *testing.T) {
+	withMembers(t, 1, nil, func(t *testing.T, r *clientRig) {
+		const newMember = "127.0.0.101:7946"
+		member, logs := r.cfg, new(logtest.Buffer)
+		r.cfg.Join = []string{firstMember, newMember}
+		r.cfg.Logger = slog.New(slog.NewTextHandler(logs, nil))
+		client := r.start()
+		r.put(client, "key")
+		r.Crash(0)
+		time.Sleep(time.Minute)
+		const warning = "belongs to another cluster"
+		require.Zero(t, logs.Count(warning))
+
+		member.ClientOnly, member.Listen, member.Join, member.Dir = false, newMember, nil, t.TempDir()
+		r.cfg = member
+		r.put(r.start(), "key")
+		time.Sleep(50 * time.Second)
+		require.Equal(t, 1, logs.Count(warning), logs.String())
+		require.ErrorContains(t, client.Ready(r.within(time.Second)), "if a new cluster has replaced theirs, restart this node")
+	})
+}
+
 func TestAnOldClientIsToldAfterFinalizing(t *testing.T) {
 	withMembers(t, 1, func(c *node.Config) { c.FinalizeAfter = node.FinalizeManually }, func(t *testing.T, r *clientRig) {
 		r.env.BuildLevel = version.Newest - 1
