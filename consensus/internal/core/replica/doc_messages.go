@@ -1,7 +1,7 @@
 // # Synthesized Raft messages
 //
 // Each item says what this package or its driver does to a message, and why that is safe.
-// docs/protocol.md lists the same messages for the tests of consensus/internal/core/sim/planted.
+// Each needs a bug in consensus/internal/core/sim/planted, which the tests must catch.
 //
 //   - Empty MsgApp without a sender: After an election timeout without a leader, commits the entry that
 //     a refused vote named. Otherwise a membership change can leave a group unable to elect
@@ -73,8 +73,8 @@
 //     later one says at least as much. Rejections are not merged.
 //   - A queued append of an earlier term: The sender no longer leads in that term. The next leader
 //     sends what the follower lacks.
-//   - The answer to such an append, if its sender leads again: It acknowledges index 0, which says
-//     nothing. The follower also answers the probes of the present term.
+//   - The answer to an append of an earlier term, if its sender leads again: It acknowledges index 0,
+//     which says nothing. The follower also answers the probes of the present term.
 //   - A pre-vote from a higher ID with an equal log, within two ticks and two scheduling delays of the
 //     node's own: The other node grants this node's pre-vote, so the vote does not split. If this node
 //     cannot win, it grants the other's next one.
@@ -92,6 +92,7 @@
 //   - Election ticks, while a node waits for its disk or a candidate for votes: They resume when the disk
 //     answers. A candidate waits 5 s at most, and only until a voter refuses it or campaigns instead.
 //   - A pre-vote at such a node: Its sender repeats it after an election timeout.
+//   - Messages with the term of another group (protocol 40): The replica's own group never sends them.
 //   - Malformed messages, forged senders, forwarded proposals and transfer requests: No correct peer
 //     sends them.
 //   - A snapshot offer made up to one election timeout after another snapshot was installed: The leader

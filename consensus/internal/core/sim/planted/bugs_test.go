@@ -3,7 +3,7 @@ package planted
 // bug is one edit of a production file, and the test that must notice it.
 type bug struct {
 	name string
-	rows []string // how the manual's table rows start that it covers, without code quotes
+	rows []string // how the documented differences from stock Raft start that it covers, without code quotes
 	file string
 	find string // occurs exactly once in file
 	with string // replaces find; $0 stands for find, and BUG is true while this bug is switched on
@@ -154,7 +154,7 @@ var raftBugs = []bug{
 	},
 	{
 		name: "a read request carries no term",
-		rows: []string{"MsgReadIndex |"},
+		rows: []string{"MsgReadIndex:"},
 		file: replica + "ready.go", find: "r.testify(m)", with: "if !BUG { $0 }",
 		test: replica + "TestAFollowerOfThreeReadsInOneRoundTrip",
 	},
@@ -220,13 +220,13 @@ var raftBugs = []bug{
 	},
 	{
 		name: "a vote is not synced",
-		rows: []string{"MsgStorageAppend |"},
+		rows: []string{"MsgStorageAppend:"},
 		file: replica + "persist.go", find: "raft.MustSync(hs, was, 0)", with: "!BUG && $0",
 		test: replica + "TestACommitIndexAloneIsNotSyncedButATermIs",
 	},
 	{
 		name: "merged writes keep replaced entries",
-		rows: []string{"MsgStorageAppend |"},
+		rows: []string{"MsgStorageAppend:"},
 		file: replica + "persist.go", find: "for len(ents) > 0", with: "$0 && !BUG",
 		test: replica + "TestQueuedAppendsAreOneWriteAndLaterEntriesReplaceEarlierOnes",
 	},
@@ -340,13 +340,13 @@ var raftBugs = []bug{
 	},
 	{
 		name: "a snapshot reaches Raft without its body",
-		rows: []string{"Incoming MsgSnap |"},
+		rows: []string{"Incoming MsgSnap:"},
 		file: voter + "sender.go", find: "!remoteType(m.GetType())", with: "$0 && !(BUG && m.GetType() == raftpb.MsgSnap)",
 		test: voter + "TestARaftStreamEndsAtAMessageThatItMayNotCarry",
 	},
 	{
 		name: "a snapshot chunk is not verified",
-		rows: []string{"Incoming MsgSnap |"},
+		rows: []string{"Incoming MsgSnap:"},
 		file: voter + "receiver.go", find: "crc32.Checksum(p.Rest, castagnoli)", with: "!BUG && $0",
 		test: voter + "TestABadChunkIsRefusedByItsOwnChecksum",
 	},

@@ -23,9 +23,20 @@ func tableRows(t *testing.T, page, heading string) (rows []string) {
 	return rows
 }
 
+// listItems returns the first line of each list item in the comments of a Go file.
+func listItems(t *testing.T, file string) (items []string) {
+	for line := range strings.Lines(read(t, file)) {
+		if item, ok := strings.CutPrefix(line, "//   - "); ok {
+			items = append(items, strings.TrimSpace(item))
+		}
+	}
+	require.NotEmpty(t, items, "%s has no list", file)
+	return items
+}
+
 func TestEveryDifferenceFromStockRaftHasABug(t *testing.T) {
 	t.Parallel()
-	rows := append(tableRows(t, "docs/architecture.md", "Differences from stock Raft"), tableRows(t, "docs/protocol.md", "Raft messages")...)
+	rows := append(tableRows(t, "docs/architecture.md", "Differences from stock Raft"), listItems(t, "consensus/internal/core/replica/doc_messages.go")...)
 	covered := map[string]bool{}
 	for _, b := range bugs {
 		for _, start := range b.rows {
