@@ -16,8 +16,14 @@ import (
 func init() {
 	// `op saves` makes a backup, `op founds` begins another cluster, and `op restores` brings the
 	// backup in: whole, or the piece that `piece=2/3` names; damaged changes a byte of it.
-	acts["saves"] = func(s *script, _ string, _ args) {
-		b, err := Backup(s.m.Encode())
+	acts["saves"] = func(s *script, _ string, a args) { // with `delays`, the backup keeps the lock delays
+		var to Destination
+		if a.has("delays") {
+			to.Version = s.m.Version()
+		}
+		m, err := decoded(s.m.Encode(), nil)
+		require.NoError(s.t, err)
+		b, err := m.IntoBackup(to)
 		require.NoError(s.t, err)
 		s.saved = b
 	}

@@ -50,6 +50,7 @@ type script struct {
 	index    uint64
 	term     uint64
 	clock    time.Duration
+	wallLead time.Duration // of the wall clock over the cluster clock
 	sessions map[string]command.SessionID
 	names    map[command.SessionID]string
 	seqs     map[string]uint64
@@ -200,6 +201,8 @@ func (s *script) run(words []string) {
 		d, err := time.ParseDuration(a.word(0))
 		require.NoError(s.t, err)
 		s.clock = d
+	case "wall":
+		s.wallLead = mustDuration(s.t, a.word(0))
 	case "term":
 		s.term = a.number(a.word(0))
 	case "version":
@@ -275,7 +278,7 @@ func (s *script) apply(c command.Cmd, more ...command.Cmd) command.Result {
 	for i := range more {
 		cmds = append(cmds, command.Encode(&more[i]))
 	}
-	entry := command.AppendEntry(nil, command.Stamp{Clock: uint64(s.clock), Wall: int64(s.clock)}, cmds)
+	entry := command.AppendEntry(nil, command.Stamp{Clock: uint64(s.clock), Wall: int64(s.clock + s.wallLead)}, cmds)
 	out, err := applyUnderView(s.t, s.m, s.index, s.term, entry)
 	if err != nil { // it stops the replica, so the script goes on as if it had not come
 		s.index--

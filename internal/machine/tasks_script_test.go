@@ -63,7 +63,7 @@ func init() {
 	for verb, purge := range map[string]bool{"redrive": false, "purge": true} {
 		verbs[verb] = func(s *script, a args) (command.Op, command.Message) {
 			return command.OpSweep, &command.Sweep{
-				Queue: a.word(0), Purge: purge, Filter: a.filter(),
+				Queue: a.word(0), Purge: purge, Filter: a.filter(), Key: a.option("key", ""),
 				Limit: a.number(a.option("limit", "0")), From: command.TaskID(a.number(a.option("from", "0"))),
 			}
 		}
