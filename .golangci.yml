@@ -1,4 +1,4 @@
-# .ci/lint applies these settings to the files that were added after the first release.
+# .ci/lint applies these settings to the files that were added after commit 9f682cf.
 version: "2"
 
 run:

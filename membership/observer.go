@@ -34,8 +34,8 @@ const otherCluster = "membership: a seed belongs to another cluster of the same 
 //
 // The List copies the view of one member, and changes to another when that one stops answering. If
 // none answers, all are shown as failed. It does not list this node. Its Note, Zone and Labels reach
-// nobody, and Leave is the same as Close. The seed "lan://" is refused. Behind a member of the
-// first release, Member.Since is zero until the member changes.
+// nobody, and Leave is the same as Close. The seed "lan://" is refused. Behind a member of
+// build level 1, Member.Since is zero until the member changes.
 //
 // Observe returns when it has the members, when every seed has been tried once, or when ctx ends.
 // In the last two cases the List is empty and goes on trying.
@@ -186,7 +186,7 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 		var members []*entry
 		pause := announceEvery
 		switch remote, _ := errors.AsType[*transport.RemoteError](err); {
-		case remote != nil && remote.Code == transport.NotFound: // the first release
+		case remote != nil && remote.Code == transport.NotFound: // build level 1
 			if followed && o.exchange(from.addr) != from {
 				return followed
 			}

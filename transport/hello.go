@@ -29,7 +29,7 @@ const (
 	framePing
 	frameDrain
 	frameDone
-	frameProof // see trust; the first release skips it
+	frameProof // see trust; build level 1 skips it
 )
 
 // hello is the first message of each end on a connection. Fields may be added; a

@@ -86,7 +86,7 @@ func (l *link) renewTrust() {
 
 // ExplainRefusal asks the node at addr, whose handshake has ended in [ErrIdentity], what differs. It
 // returns a sentence about that node without its subject, or "" if there is no answer, as from a node
-// of the first release. Only a holder of one of that node's secrets learns anything from the exchange.
+// of build level 1. Only a holder of one of that node's secrets learns anything from the exchange.
 func (t *Transport) ExplainRefusal(ctx context.Context, addr netip.AddrPort) string {
 	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()

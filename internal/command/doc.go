@@ -12,7 +12,7 @@
 // # Changing the state machine
 //
 //   - Rules follow the state, never the build: test ClusterVersion in Apply. Old rules and readers stay
-//     for good. The first release silently ignores appended fields and snapshot sections.
+//     for good. Build level 1 silently ignores appended fields and snapshot sections.
 //   - The state hash covers results and events. A new error text, an appended field, a new enum value, a
 //     changed default limit, a stricter Check and a bug fix in Apply are all rule changes.
 //   - Versions up to version.Released are closed, so changes go into a later one. Byzantine mode stays at

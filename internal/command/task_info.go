@@ -43,7 +43,7 @@ func (m *TaskInfo) Fields(k *codec.Coder) {
 	k.Element(&m.Details)
 }
 
-// TaskDetails is the part of a TaskInfo that the first release does not send. Times are Unix ns, and
+// TaskDetails is the part of a TaskInfo that build level 1 does not send. Times are Unix ns, and
 // 0 is none.
 type TaskDetails struct {
 	FairKey              string

@@ -58,7 +58,7 @@ func Backup(state []byte) ([]byte, error) {
 }
 
 // IntoBackup is [Backup] of a decoded state, except that names stay taken as the destination says. It
-// changes m, which must not be used any more. Replicas of the third release can read the result too.
+// changes m, which must not be used any more. Replicas of build level 3 can read the result too.
 func (m *Machine) IntoBackup(to Destination) ([]byte, error) {
 	if err := m.endSessions(to); err != nil {
 		return nil, err

@@ -118,7 +118,7 @@ func (t *arrival) open(moved *codec.ClockShift, cluster uint8) (*Machine, error)
 	}
 	t.blocks = nil // so that each is collected once it is read
 	reader := codec.StreamReader
-	if cluster == version.Third { // the third release refuses some backups, and its log must replay
+	if cluster == version.Third { // build level 3 refuses some backups, and its log must replay
 		reader = codec.ThirdReleaseReader
 	}
 	old, err := decodedFrom(reader(io.MultiReader(parts...), t.have), moved)

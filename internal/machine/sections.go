@@ -13,7 +13,7 @@ import (
 //	version 1        1 | header | { u64 length | fields } ...
 //	from version 2   v | header | { tag | u64 length | fields } ...
 //
-// Version 1 is read as the first release reads it: a missing section is empty, and extra bytes are
+// Version 1 is read as build level 1 reads it: a missing section is empty, and extra bytes are
 // ignored. From version 2 on, a missing, misplaced or extra section and unread bytes are errors,
 // so a reader never drops state silently.
 

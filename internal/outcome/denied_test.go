@@ -20,7 +20,7 @@ func FuzzARefusalTravelsAsText(f *testing.F) {
 			{Node: node, Action: permit.Vote, Kind: permit.Cluster, Reason: reason},
 		} {
 			r := DeniedResult(e)
-			require.Equal(t, command.Invalid, r.Code, "what the first release shows as text")
+			require.Equal(t, command.Invalid, r.Code, "what build level 1 shows as text")
 			require.Equal(t, e, DeniedIn(&r))
 			require.NotContains(t, e.Error(), "\x1b")
 			r.N = 0

@@ -25,7 +25,7 @@ var queueMethods = []string{
 }
 
 // silentPeer is a peer whose gossip names no cluster and that checks nobody, like a node of
-// the first release between its start and its first announcement.
+// build level 1 between its start and its first announcement.
 type silentPeer struct {
 	wire    *transport.Transport
 	members *membership.List

@@ -204,7 +204,7 @@ type Announcement struct {
 	Sick     bool   // its replica has ended: a broken disk
 	Spoken   bool   // it has a log under RaftID
 
-	// The first release leaves these zero.
+	// Build level 1 leaves these zero.
 	BuildLevel    uint8         // the highest cluster version that its build supports
 	Version       uint8         // with Spoken: the cluster version, as far as it knows
 	FinalizeAfter time.Duration // its Config.FinalizeAfter

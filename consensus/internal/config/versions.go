@@ -63,7 +63,7 @@ func (vs *Versions) next() int { return min(max(vs.Cluster(), version.First)+1, 
 // VersionGrace is how long gossip may take to describe a node that has just started.
 func VersionGrace(p Pace) time.Duration { return max(3*time.Second, 5*p.ElectionTimeout()) }
 
-// LevelOf returns a node's build level, or 0 if it has not announced itself yet. The first release
+// LevelOf returns a node's build level, or 0 if it has not announced itself yet. Build level 1
 // announces a Raft ID but no level.
 func LevelOf(a Announcement) int {
 	if a.BuildLevel == 0 && a.RaftID != 0 {

@@ -30,7 +30,7 @@ func (e *Engine) trackVersion(ctx context.Context) {
 		members := e.members()
 		e.versions.NoteOlderMembers(members)
 		for _, p := range members {
-			// The first release does not gossip the version, and can run only the first.
+			// Build level 1 does not gossip the version, and can run only version 1.
 			if p.Spoken && p.Cluster == e.client.Genesis() {
 				e.learnVersion(max(int(p.Version), version.First))
 			}

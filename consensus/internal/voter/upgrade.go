@@ -215,7 +215,7 @@ func (verdictSink) Event(*command.Event) {}
 func (verdictSink) Flush()               {}
 
 // Requests about the cluster version. Each carries the genesis hash and a version, laid out as a
-// seat request. The first release answers all of them with NotFound.
+// seat request. Build level 1 answers all of them with NotFound.
 const (
 	methodLevel    = "version/level"    // any node answers with its build level, one byte
 	MethodFinalize = "version/finalize" // the leader raises the version, or answers with the blockers

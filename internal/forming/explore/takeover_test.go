@@ -48,7 +48,7 @@ type folder struct {
 
 type replica struct {
 	store                     int
-	ownStore, fourth, durable bool // fourth: it runs the fourth release
+	ownStore, fourth, durable bool // fourth: it has build level 4
 	paused                    bool
 }
 

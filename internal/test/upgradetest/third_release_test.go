@@ -14,7 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// The third release cannot read a snapshot or backup that has a schedule and more than 64 KiB of
+// Build level 3 cannot read a snapshot or backup that has a schedule and more than 64 KiB of
 // tasks, although what it writes is whole. These tests follow the steps in docs/versions.md.
 
 const (
@@ -27,7 +27,7 @@ const (
 
 func third() *build { return releases[version.Third-version.First] }
 
-// startThird starts a cluster of the third release with a schedule and a backlog.
+// startThird starts a cluster of build level 3 with a schedule and a backlog.
 func startThird(t *testing.T, size, tasks int, flags ...string) []*process {
 	all := third().start(t, size, flags...)
 	if size > 3 {

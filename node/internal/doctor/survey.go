@@ -134,7 +134,7 @@ func (d *Doctor) Members(raft node.Status) []Member {
 		}
 		m.Voter = m.Votes()
 		if m.BuildLevel = int(m.Note.BuildLevel); m.BuildLevel == 0 && m.Note.RaftID != 0 {
-			m.BuildLevel = 1 // the first release announces none
+			m.BuildLevel = 1 // that level announces none
 		}
 		members = append(members, m)
 	}

@@ -111,7 +111,7 @@ func (in *Inspector) queues(ctx context.Context, prefix string) ([]Queue, error)
 	}
 }
 
-// summarizedQueues lists queues with the queries of the first release.
+// summarizedQueues lists queues with the queries of build level 1.
 func (in *Inspector) summarizedQueues(ctx context.Context, prefix string) ([]Queue, error) {
 	var sum command.Summary
 	if err := in.query(ctx, &command.Query{Kind: command.QuerySummary}, &sum); err != nil {
@@ -150,7 +150,7 @@ func (in *Inspector) exists(ctx context.Context, queue string) error {
 	err := in.query(ctx, &command.Query{Kind: command.QueryStats, Name: queue, N: 1}, &s)
 	tasks := s.Ready + s.Scheduled + s.Waiting + s.Running + s.Retry + s.Succeeded + s.Failed
 	if err == nil && s.Settings.Queue == "" && !s.Paused && tasks == 0 && len(s.Workers)+len(s.Crons) == 0 {
-		// The first release sends no settings, so its unused queues look like missing ones.
+		// Build level 1 sends no settings, so its unused queues look like missing ones.
 		var all []Queue
 		if all, err = in.Queues(ctx, queue); err == nil && (len(all) == 0 || all[0].Name != queue) {
 			err = workqueue.ErrNoQueue

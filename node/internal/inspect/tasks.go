@@ -191,7 +191,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 			return Page{}, err
 		}
 		for i := range list.Tasks {
-			// A node of the first release ignores the key.
+			// A node of build level 1 ignores the key.
 			if t := read(&list.Tasks[i]); s.Key == "" || s.Key == t.OrderKey || s.Key == t.UniqueKey || s.Key == t.FairKey {
 				if m := &list.Tasks[i]; s.Payloads {
 					t.Payload, t.Result = ToJSON(m.Payload), ToJSON(m.Value)

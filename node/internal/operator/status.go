@@ -8,7 +8,7 @@ import (
 )
 
 // MethodStatus is answered with a JSON object: node.Status under "raft", and the fields of
-// [Details]. The first release does not have it.
+// [Details]. Build level 1 does not have it.
 const MethodStatus = "node/status"
 
 // CheckReady, as the request, has the node fill in Details.NotReady, which may take ReadyWait, or
@@ -37,7 +37,7 @@ type Details struct {
 	// LibraryVersion is the result of [LibraryVersion]. Builds below level 5 leave it out.
 	LibraryVersion string `json:"library_version,omitempty"`
 
-	// Policy is PolicyNone, PolicyFunc or a digest of the policy in force. The first two releases leave it out.
+	// Policy is PolicyNone, PolicyFunc or a digest of the policy in force. Build levels 1 and 2 leave it out.
 	Policy string `json:"policy,omitempty"`
 
 	// BadFiles says why files that the node reloads, such as "policy", are not in force.
