@@ -95,12 +95,15 @@ func (e *Engine) missing() (why, advice string) {
 	case logsLost:
 		return why, "; a majority of the voters must have the log, so check Dir and the mounts, and start them with their old data directories; " +
 			"keep all directories, and see node.Recover only if those are lost for good"
-	case e.cfg.Dir == "" && e.replica() == nil && e.driver.WasLinked(): // it has no state, so a restart loses nothing
-		return why, "; if a new cluster has replaced theirs, restart this node; otherwise start them with their data directories, and keep every directory"
 	case e.knownSeats() == nil:
-		return why, "; start every stopped node with its data directory"
+		advice = "; start every stopped node with its data directory"
+	default:
+		advice = "; start them with their data directories, or see node.Recover if those are lost"
 	}
-	return why, "; start them with their data directories, or see node.Recover if those are lost"
+	if e.cfg.Dir == "" && e.replica() == nil && e.driver.WasLinked() { // only this process ties it to their cluster
+		advice += "; if a new cluster has replaced theirs, restart this node instead"
+	}
+	return why, advice
 }
 
 // silenceAdvice says what to check before nodes that do not answer are taken for stopped.
