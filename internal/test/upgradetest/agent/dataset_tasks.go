@@ -140,12 +140,16 @@ func usePaused(d *dataset) {
 	check(t.Ack(d.ctx))
 }
 
-// ticks is a schedule with these ticks, and then one a day after the first.
+// ticks is a schedule with these ticks, and then one a day after the first. In earlier years it ticks every hour.
+// Nodes compare schedules by a sample of those years, and a schedule that has changed gives up its missed ticks.
 type ticks []time.Time
 
 func (s ticks) String() string { return "a few times" }
 
 func (s ticks) Next(after time.Time) time.Time {
+	if after.Before(s[0].AddDate(-1, 0, 0)) {
+		return after.Truncate(time.Hour).Add(time.Hour)
+	}
 	for _, t := range append(slices.Clone(s), s[0].Add(24*time.Hour)) {
 		if t.After(after) {
 			return t
