@@ -50,7 +50,7 @@ func (m *model) finishTasks() {
 			left += all
 			unlock := m.lock()
 			busy := slices.ContainsFunc(slices.Collect(maps.Keys(m.running)), func(a *attempt) bool { return a.task.queue == q })
-			if busy || ready == 0 || q.lastStart.After(idleSince[k]) {
+			if busy || m.waitsForPools(q) || ready == 0 || q.lastStart.After(idleSince[k]) {
 				idleSince[k] = time.Now()
 			}
 			if time.Since(idleSince[k]) >= idleFor {
@@ -65,6 +65,22 @@ func (m *model) finishTasks() {
 			progress, last = time.Now(), left
 		}
 	}
+}
+
+// waitsForPools reports whether all workers of q are in pools that are full.
+func (m *model) waitsForPools(q *queue) bool {
+	running := make([]int, m.plan.nodes)
+	for a := range m.running {
+		if a.worker.pool != nil {
+			running[a.worker.node]++
+		}
+	}
+	for i, n := range running {
+		if !q.pooled(i) || n < m.plan.poolSize {
+			return false
+		}
+	}
+	return true
 }
 
 // checkNothingCanStart is for a queue whose workers idle although Stats counts ready tasks.

@@ -90,13 +90,13 @@ func runAllNow(c *call) error {
 func cancelAll(c *call) error {
 	f := c.sweepFilter()
 	complete := f.Limit == 0 && f.States == nil && f.Older == 0 && f.Key == ""
-	_, err := c.sweep(f, func() (int, error) { return c.handle.CancelAll(c.ctx, f, cancelReason) }, func(x *task, _, after workqueue.TaskInfo) bool {
+	_, err := c.sweep(f, func() (int, error) { return c.handle.CancelAll(c.ctx, f, cancelReason) }, func(x *task, before, after workqueue.TaskInfo) bool {
 		c.check(!complete || !maySelect(f, x) || !unfinished(after.State), "CancelAll cancels all that it selects", x, f)
 		if after.State != "cancelled" || after.Err != cancelReason || !x.cancelled.IsZero() {
 			return false
 		}
 		x.cancelled = time.Now()
-		return true
+		return before.State != "cancelled" // an earlier call has cancelled a tick that the model did not know yet
 	})
 	return err
 }

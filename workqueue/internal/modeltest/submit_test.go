@@ -13,9 +13,24 @@ import (
 func submitOne(c *call) error { return c.submit(c.drawTask(c.queue, false)) }
 func openGroup(c *call) error { return c.submit(c.drawTask(c.queue, true)) }
 
+// submitSeveral submits members of different groups singly if they could wait for each other's group, because
+// the check for cycles misses those of one call; see "Cycles in groups" in docs/queue-rules.md.
 func submitSeveral(c *call) error {
-	return c.submit(c.drawTask(c.queue, false), c.drawTask(c.queue, false), c.drawTask(c.queue, false))
+	tasks := []*task{c.drawTask(c.queue, false), c.drawTask(c.queue, false), c.drawTask(c.queue, false)}
+	groups := map[*task]bool{}
+	for _, x := range tasks {
+		if x.tied() {
+			groups[x.group] = true
+		}
+	}
+	if len(groups) > 1 {
+		return errors.Join(c.submit(tasks[0]), c.submit(tasks[1]), c.submit(tasks[2]))
+	}
+	return c.submit(tasks...)
 }
+
+// tied reports whether x is a member of a group, and waits for other tasks.
+func (x *task) tied() bool { return x.group != nil && (x.order != "" || x.after != nil) }
 
 // submit submits tasks in one call. The first task decides about InTx and OnceKey.
 func (c *call) submit(tasks ...*task) error {
@@ -28,7 +43,7 @@ func (c *call) submit(tasks ...*task) error {
 		c.logf("refused: %s", tasks[0].text)
 		c.check(!errors.Is(err, workqueue.ErrFull) || c.queue.config.MaxReady > 0, "only a full queue refuses tasks", tasks[0])
 		// A member that would wait for its own group is invalid.
-		tied := slices.ContainsFunc(tasks, func(x *task) bool { return x.group != nil && (x.order != "" || x.after != nil) })
+		tied := slices.ContainsFunc(tasks, (*task).tied)
 		return tolerate(err, !errors.Is(err, consensus.ErrInvalid) || tied,
 			workqueue.ErrFull, workqueue.ErrNotFound, workqueue.ErrGroupEnded, consensus.ErrInvalid)
 	}

@@ -53,6 +53,7 @@ type task struct {
 
 	started, succeeded, interrupted bool
 	revised, redriven, purged       bool
+	delivered                       bool // to a handler of batches
 	lost                            bool // it is volatile, and its node has stopped
 	cancelled                       time.Time
 	claim                           uint64 // of the last attempt

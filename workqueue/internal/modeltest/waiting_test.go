@@ -11,7 +11,7 @@ import (
 func (m *model) readyFor(x *task) time.Duration {
 	q := x.queue
 	held := x.after != nil || x.final || x.order != "" || x.affine || x.fair != "" && limited(q.overrides.ConcurrencyPerKey, q.config.ConcurrencyPerKey)
-	gone := x.started || x.interrupted || x.purged || !x.cancelled.IsZero() || !x.deadline.IsZero()
+	gone := x.started || x.delivered || x.interrupted || x.purged || !x.cancelled.IsZero() || !x.deadline.IsZero()
 	if held || gone || x.revised || q.paused || m.faults > 0 {
 		return 0
 	}

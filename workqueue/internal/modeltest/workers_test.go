@@ -81,6 +81,7 @@ func (m *model) batchHandler(w *worker) workqueue.BatchHandler[int] {
 	return func(_ context.Context, tasks []*workqueue.BatchTask[int]) error {
 		overlaps := calls.Add(1) > 1
 		defer calls.Add(-1)
+		m.deliver(tasks)
 		var wg sync.WaitGroup
 		for _, t := range tasks {
 			wg.Go(func() { t.SetOutcome(m.attempt(t.Context(), w, t.Task)) })
@@ -90,6 +91,16 @@ func (m *model) batchHandler(w *worker) workqueue.BatchHandler[int] {
 		m.check(len(tasks) > 0 && len(tasks) <= w.queue.batch.Size, "Batch.Size", nil, len(tasks))
 		m.check(!overlaps || w.queue.workers.N > 1, "a Workers.N of 1 is strict", nil)
 		return nil
+	}
+}
+
+// deliver records that the tasks have reached a handler together. Their attempts then begin in any order.
+func (m *model) deliver(tasks []*workqueue.BatchTask[int]) {
+	defer m.lock()()
+	for _, t := range tasks {
+		if t.Payload >= 0 && m.works[t.Payload].task != nil {
+			m.works[t.Payload].task.delivered = true
+		}
 	}
 }
 
