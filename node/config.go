@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/placeholder"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
+	"github.com/clatter-go/clatter/node/internal/sizing"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -205,6 +206,13 @@ type Config struct {
 	// platform kills the process. Default 25 s.
 	LeaveTimeout time.Duration
 
+	// MemoryBytes is the value of [LimitMemoryBytes] for a cluster that has none, at least 64 MiB. The
+	// node sets it in the background once it votes and the cluster serves calls, which is after any restore
+	// from Backups. A cluster that has another value keeps it, and the log warns; change it with
+	// [Admin.SetLimit]. Nodes that never vote ignore it. See docs/limits.md for the memory that it
+	// needs. Default 0, which sets nothing, as does exactly 1 TiB.
+	MemoryBytes int64
+
 	// Logger receives what happens. Default slog.Default().
 	Logger *slog.Logger
 
@@ -272,6 +280,9 @@ func (c Config) withDefaults() Config {
 	if c.Expect == 0 && len(c.Join) == 0 && c.Discover == nil {
 		c.Expect = 1
 	}
+	if c.MemoryBytes == sizing.Unset {
+		c.MemoryBytes = 0
+	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
@@ -294,6 +305,9 @@ func (c *Config) check() error {
 	}
 	if c.LeaveTimeout != 0 && c.LeaveTimeout < time.Millisecond {
 		bad("LeaveTimeout", "%v: use a positive duration with a unit, such as 25*time.Second", c.LeaveTimeout)
+	}
+	if c.MemoryBytes != 0 && (c.MemoryBytes < sizing.Minimum || c.MemoryBytes > maxLimit) {
+		bad("MemoryBytes", "%d bytes: use from 64 MiB to 2^53 bytes, such as 150<<20, or 0 to set no limit", c.MemoryBytes)
 	}
 	if c.Expect < 0 {
 		bad("Expect", "%d: use the number of nodes that found the cluster, or 0 to join only", c.Expect)

@@ -221,6 +221,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		n.rules.follow(n, &cfg)
 	}
 	n.watchEnvironment(&cfg, env, addrWatch)
+	n.applyMemoryBytes(&cfg)
 	return nil
 }
 

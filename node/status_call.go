@@ -47,6 +47,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		_, answer.SocketShortage = n.wire.Shortages()
 		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.Address.Text(), n.environment.Dir.Text(), cfg.TCP.String()
 		answer.Delay, answer.PeerDelays = n.schedulingDelay(), n.engine.PeerDelays()
+		answer.MemoryBytes = cfg.MemoryBytes
 		answer.replicaGroup = n.replicaGroup()
 		n.host.Describe(&answer.Details)
 		return json.Marshal(&answer)

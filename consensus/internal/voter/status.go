@@ -97,6 +97,7 @@ type publishedState struct {
 	applied, hash uint64
 	rev           command.Rev
 	base, clock   uint64
+	size, limit   int64 // the usage and the value of memory_bytes
 }
 
 // publishState is called by whoever has just changed the machine.
@@ -106,6 +107,7 @@ func (v *Voter) publishState() {
 	defer v.state.mu.Unlock()
 	v.state.applied, v.state.hash, v.state.rev, v.state.base = applied, hash, v.machine.Rev(), v.machine.Base()
 	v.state.clock = v.machine.Clock()
+	v.state.size, v.state.limit = v.machine.Size(), int64(v.machine.MemoryLimit())
 	v.unseeded.Store(v.genesis.Seeded && v.machine.Incarnation == 0)
 }
 

@@ -3,16 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 func init() { register(limitsCommand) }
@@ -82,9 +81,9 @@ func (a *app) setLimit(ctx context.Context, n *node.Node, args []string) error {
 			return err
 		}
 	}
-	setting, cancel := a.bounded(ctx)
+	writing, cancel := a.bounded(ctx)
 	defer cancel()
-	if err := n.Admin().SetLimit(setting, name, value); err != nil {
+	if err := n.Admin().SetLimit(writing, name, value); err != nil {
 		return err
 	}
 	return a.printLine(map[node.Limit]int64{name: value}, "%s is %s", name, limitAmount(name, value))
@@ -97,36 +96,13 @@ func limitAmount(name node.Limit, n int64) string {
 	return fmt.Sprint(n)
 }
 
-// quantity matches a number and its unit in lower case. Commas count only between groups of three
-// digits, so that "1,5G" is not read as 15.
-var quantity = regexp.MustCompile(`^((?:[1-9]\d{0,2}(?:[,_ ]\d{3})+|\d+)(?:\.\d+)?(?:e\d+)?) *(?:([kmgt])(i?))?b?$`)
-
-var (
-	// ambiguous matches a separator that marks thousands in some countries and decimals in others. A
-	// comma is in doubt only before a unit or an exponent, where a fraction makes sense.
-	ambiguous = regexp.MustCompile(`^[1-9]\d{0,2}(\.\d{3}(\D|$)|,\d{3} *[ekmgt])`)
-	bareBytes = regexp.MustCompile(`\d *[bB]`) // for a count, "2B" means billions
-)
+var bareBytes = regexp.MustCompile(`\d *[bB]`) // for a count, "2B" means billions
 
 // parseQuantity reads a count or a size.
 func parseQuantity(text string) (int64, error) {
-	parts := quantity.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
-	if parts == nil {
-		return 0, usageErrorf("%s is not a positive number: write it like 2000000, 2M or 512MiB", display.Quote(text))
+	n, err := setting.Quantity(text)
+	if err != nil {
+		return 0, usageErrorf("%s is %v", display.Quote(text), err)
 	}
-	if ambiguous.MatchString(parts[0]) {
-		return 0, usageErrorf("%s is not clear, because its separator may mark thousands or decimals: write the number without one, like 100000 or 1536MiB", display.Quote(text))
-	}
-	value, err := strconv.ParseFloat(strings.NewReplacer(",", "", "_", "", " ", "").Replace(parts[1]), 64)
-	if parts[2] != "" {
-		base := 1000.0
-		if parts[3] != "" {
-			base = 1024
-		}
-		value = math.Round(value * math.Pow(base, float64(1+strings.Index("kmgt", parts[2]))))
-	}
-	if err != nil || value < 1 || value > 1<<53 || value != math.Trunc(value) {
-		return 0, usageErrorf("%s is not a whole number from 1 to 2^53", display.Quote(text))
-	}
-	return int64(value), nil
+	return n, nil
 }

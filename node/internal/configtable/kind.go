@@ -30,6 +30,7 @@ var (
 
 	standbys      = kindOf("int", parseStandbys)
 	finalizeAfter = kindOf("string", setting.FinalizeAfter)
+	memoryBytes   = kindOf("size", setting.MemoryBytes)
 	backupDir     = kindOf("string", func(dir string) (backup.Dir, error) { return backup.Dir(dir), nil })
 	logLevel      = kindOf("string", setting.LogLevel, "debug", "info", "warn", "error")
 	logFormat     = kindOf("string", setting.LogIsJSON, "text", "json")

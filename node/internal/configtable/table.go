@@ -87,6 +87,10 @@ var Rows = []Row{
 		Field: "LeaveTimeout", Flag: "leave-timeout", Kind: duration, Default: "25s",
 		Help: "how long leaving may take",
 	},
+	{
+		Field: "MemoryBytes", Flag: "memory-bytes", Kind: memoryBytes,
+		Help: "`size` of the limit memory_bytes, such as 150MiB, if the cluster has none yet",
+	},
 
 	{
 		Field: "Secret", Flag: "secret", Kind: text, Shared: true,

@@ -58,7 +58,7 @@ func TestEveryFieldHasARowAndEveryPlainOneAFlag(t *testing.T) {
 }
 
 func TestEachFlagAndEachVariableSetsItsOwnPlainField(t *testing.T) {
-	samples := map[string]string{"string": "2s", "duration": "2s", "int": "2", "bool": "true", "stringArray": "a=b"}
+	samples := map[string]string{"string": "2s", "duration": "2s", "int": "2", "size": "1GiB", "bool": "true", "stringArray": "a=b"}
 	fields := leaves(reflect.ValueOf(node.Config{}))
 	for _, row := range configtable.Rows {
 		if !isPlain(fields[row.Field].Type()) {

@@ -92,6 +92,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkAttempts()
 	if e.State != nil && !e.State.Stale {
 		e.checkCapacity()
+		e.checkMemorySetting()
 		e.checkQueues()
 		e.checkGroups()
 		e.checkLocks()

@@ -34,6 +34,8 @@ type Details struct {
 
 	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
 
+	MemoryBytes int64 `json:"memory_bytes,omitempty"` // of its node.Config
+
 	// LibraryVersion is the result of [LibraryVersion]. Builds below level 5 leave it out.
 	LibraryVersion string `json:"library_version,omitempty"`
 

@@ -1,0 +1,107 @@
+// Package memwatch applies node.Config.MemoryBytes to the cluster, and warns when the state may
+// outgrow the memory of this process. It polls what the replica has published, so it never delays
+// the state machine.
+package memwatch
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/wait"
+	"github.com/clatter-go/clatter/node/internal/sizing"
+)
+
+const (
+	pollEvery   = 250 * time.Millisecond
+	retryAfter  = 2 * time.Second
+	retryDenied = time.Minute // a policy can change without a restart
+	remindEvery = time.Hour
+)
+
+// Setter gives a cluster that has no memory limit the configured one.
+type Setter struct {
+	Want     int64
+	Log      *slog.Logger
+	Position func() localstate.Position
+
+	// SetIfUnset returns the limit that the cluster had, or sets it and returns 0.
+	SetIfUnset func(ctx context.Context, limit int64) (had int64, err error)
+
+	// settled is the group in which this node has seen a limit. If that limit disappears, an operator
+	// has removed it. A re-formed group may have lost it instead.
+	settled  uint64
+	seen     int64 // the replica's limit when it was last compared
+	warnedAt time.Time
+}
+
+// Run returns when ctx ends.
+func (s *Setter) Run(ctx context.Context) {
+	for pause := pollEvery; wait.Sleep(ctx, pause); {
+		pause = s.step(ctx)
+	}
+}
+
+// step returns the time until the next one.
+func (s *Setter) step(ctx context.Context) time.Duration {
+	p := s.Position()
+	switch {
+	case !p.Votes || p.Leaderless || p.Unseeded: // a limit must not keep a new cluster from restoring its backup
+		return pollEvery
+	case p.Cluster == s.settled:
+		s.compare(p.MemoryLimit)
+		return retryAfter
+	}
+	had, err := s.SetIfUnset(ctx, s.Want)
+	if err != nil {
+		return s.failed(err)
+	}
+	s.settled, s.seen = p.Cluster, s.Want
+	switch {
+	case had != 0:
+		s.compare(had)
+	case p.StateBytes > s.Want/4*3:
+		s.Log.Warn("memory_bytes was set from this node's configuration, and the state already fills it: new tasks and data may be refused until it shrinks",
+			"memory_bytes", sizing.Format(s.Want), "state_bytes", p.StateBytes)
+	default:
+		s.Log.Info("memory_bytes was set from this node's configuration", "memory_bytes", sizing.Format(s.Want))
+	}
+	return retryAfter
+}
+
+// compare warns once of each limit that differs from the configured one.
+func (s *Setter) compare(limit int64) {
+	if limit == s.seen {
+		return
+	}
+	s.seen = limit
+	if limit == s.Want {
+		return
+	}
+	inForce := "unset"
+	if limit != 0 {
+		inForce = sizing.Format(limit)
+	}
+	s.Log.Warn("the cluster's memory_bytes differs from this node's MemoryBytes, and stays as it is: run the command, or change the configuration",
+		"memory_bytes", inForce, "configured", sizing.Format(s.Want), "command", sizing.SetCommand(s.Want))
+}
+
+// failed logs an error that needs an operator, and returns the time until the next attempt.
+func (s *Setter) failed(err error) time.Duration {
+	for _, passing := range []error{consensus.ErrNoQuorum, consensus.ErrUnknown, consensus.ErrClosed, context.Canceled, context.DeadlineExceeded} {
+		if errors.Is(err, passing) {
+			return retryAfter
+		}
+	}
+	if s.warnedAt.IsZero() || time.Since(s.warnedAt) >= remindEvery {
+		s.warnedAt = time.Now()
+		s.Log.Warn("this node cannot set memory_bytes yet, and keeps trying", "err", err, "command", sizing.SetCommand(s.Want))
+	}
+	if errors.Is(err, consensus.ErrDenied) {
+		return retryDenied
+	}
+	return retryAfter
+}
