@@ -49,6 +49,8 @@ type Coder struct {
 	carried      string // the last carry that was coded in full
 	elements     int    // read so far; see MaxElements
 
+	zeros *[]byte // see DiscardValues
+
 	observer Observer // see Observe
 }
 

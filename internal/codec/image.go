@@ -23,6 +23,9 @@ type Image struct {
 	Number func(RecordID) uint64
 	pages  map[uint64]*[pageRecords]SavedRecord
 
+	// Splice is optional. It calls [Splice] with the encoding of a record and the values that it may share.
+	Splice func(id RecordID, encoded []byte) *Spliced
+
 	scratch Coder
 	arena   []byte // holds the bytes of the records that were saved last
 }
@@ -39,7 +42,13 @@ func (im *Image) Save(id RecordID) {
 	}
 	im.scratch = Writer(im.scratch.Buf[:0], im.Version)
 	link, ok := im.Current(&im.scratch, id)
-	record := SavedRecord{Bytes: im.keep(im.scratch.Written()), Link: link, OK: ok}
+	record := SavedRecord{Link: link, OK: ok}
+	if im.Splice != nil {
+		record.spliced = im.Splice(id, im.scratch.Written())
+	}
+	if record.spliced == nil {
+		record.Bytes = im.keep(im.scratch.Written())
+	}
 	if im.Number == nil {
 		if im.Saved == nil {
 			im.Saved = map[RecordID]SavedRecord{}
@@ -81,7 +90,7 @@ func (im *Image) saved(id RecordID) (record SavedRecord, ok bool) {
 	} else if len(im.Saved) > 0 {
 		record = im.Saved[id]
 	}
-	return record, record.Bytes != nil
+	return record, record.Bytes != nil || record.spliced != nil
 }
 
 // Size grows with the number of saved records.
@@ -90,7 +99,7 @@ func (im *Image) Size() int { return len(im.Saved) + len(im.pages)*pageRecords }
 // Write writes a record as it was at the Freeze.
 func (im *Image) Write(k *Coder, key RecordID) (link any, ok bool) {
 	if old, saved := im.saved(key); saved {
-		k.Buf = append(k.Buf, old.Bytes...)
+		k.Buf = old.spliced.AppendTo(append(k.Buf, old.Bytes...))
 		return old.Link, old.OK
 	}
 	return im.Current(k, key)
@@ -109,4 +118,6 @@ type SavedRecord struct {
 	Bytes []byte
 	Link  any
 	OK    bool
+
+	spliced *Spliced // replaces Bytes, unless it is nil
 }

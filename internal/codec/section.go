@@ -59,7 +59,7 @@ func (c *Coder) readSection(tag uint8, tagged bool, fields func(*Coder)) {
 // c is used again.
 func (c *Coder) Cut(n uint64) *Coder {
 	have := min(n, uint64(len(c.Buf)))
-	part := &Coder{Buf: c.Buf[:have:have], Reading: true, Shift: c.Shift, Version: c.Version, thirdRelease: c.thirdRelease}
+	part := &Coder{Buf: c.Buf[:have:have], Reading: true, Shift: c.Shift, Version: c.Version, thirdRelease: c.thirdRelease, zeros: c.zeros}
 	if c.Buf = c.Buf[have:]; n > have {
 		part.Stream = &Stream{Reader: c.Stream.Reader, Left: n - have, step: c.Stream.step}
 		c.Stream.Left -= n - have

@@ -194,17 +194,23 @@ func (e *Event) Topic() Topic {
 // EndOf reports whether events, which begin with one below the prefix, have no other one of its
 // transaction there: to who watches the prefix it is the last. What a transaction changes stands
 // together.
-func EndOf(prefix string, events []Event) bool {
+func EndOf[E eventLike](prefix string, events []E) bool {
 	for i := range events {
-		if i > 0 && strings.HasPrefix(events[i].Name, prefix) {
+		name, last := events[i].nameAndLast()
+		if i > 0 && strings.HasPrefix(name, prefix) {
 			return false
 		}
-		if events[i].Last {
+		if last {
 			break
 		}
 	}
 	return true
 }
+
+// eventLike is an Event, or a type that embeds one.
+type eventLike interface{ nameAndLast() (string, bool) }
+
+func (e Event) nameAndLast() (string, bool) { return e.Name, e.Last }
 
 // EventList is a stretch of history, in order.
 type EventList struct{ Events []Event }

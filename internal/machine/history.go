@@ -19,7 +19,7 @@ import (
 // Revisions that are missing in between were given to events that nobody can watch again.
 // From version 2 on, a watcher below the floor can resume too if no dropped event was for it.
 type history struct {
-	events []command.Event // by Rev, from start on
+	events []keptEvent // by Rev, from start on
 	start  int
 	bytes  uint64      // of names and bodies
 	floor  command.Rev // everything up to and with it may be gone
@@ -34,17 +34,19 @@ type history struct {
 const historyPage = 1 << 20
 
 // kept returns the events that are there, the oldest first.
-func (h *history) kept() []command.Event { return h.events[h.start:] }
+func (h *history) kept() []keptEvent { return h.events[h.start:] }
 
 // after returns the kept events that are later than rev.
-func (h *history) after(rev command.Rev) []command.Event {
+func (h *history) after(rev command.Rev) []keptEvent {
 	kept := h.kept()
 	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].Rev > rev }):]
 }
 
-func (h *history) add(e command.Event) {
+func (h *history) add(e command.Event) { h.keep(keptEvent{Event: e}) }
+
+func (h *history) keep(e keptEvent) {
 	h.events = append(h.events, e)
-	h.bytes += uint64(len(e.Name) + len(e.Body))
+	h.bytes += e.size()
 	h.trim()
 }
 
@@ -61,15 +63,15 @@ func (h *history) forgetOldest() {
 	e := &h.events[h.start]
 	h.floor = e.Rev
 	if h.trimmed != nil {
-		h.trimmed.add(e)
+		h.trimmed.add(&e.Event)
 	}
-	h.bytes -= uint64(len(e.Name) + len(e.Body))
+	h.bytes -= e.size()
 	h.start++
 	shared := h.views.Shared()
 	if !shared {
 		// Those before it are still there if they were forgotten while a view read the array.
 		for i := h.start - 1; i >= 0 && h.events[i].Rev != 0; i-- {
-			h.events[i] = command.Event{}
+			h.events[i] = keptEvent{}
 		}
 	}
 	if h.start > 64 && h.start > len(h.events)/2 { // each event is moved at most once per time it was passed
@@ -118,35 +120,27 @@ func (h *history) query(q *command.Query, now command.Rev) command.Result {
 	size := 0
 	for i := range later {
 		e := &later[i]
-		if !q.Topic.Matches(q.Name, e) {
+		if !q.Topic.Matches(q.Name, &e.Event) {
 			continue
 		}
 		if size > historyPage || q.Limit > 0 && uint64(len(list.Events)) >= q.Limit {
 			return command.Result{Rev: list.Events[len(list.Events)-1].Rev, N: 1, Body: command.Encode(&list)}
 		}
-		one := *e
+		one := e.whole(new([]byte))
 		one.Last = q.Topic == command.TopicKeys && command.EndOf(q.Name, later[i:])
 		list.Events = append(list.Events, one)
-		size += len(e.Name) + len(e.Body)
+		size += len(one.Name) + len(one.Body)
 	}
 	return command.Result{Rev: now, Body: command.Encode(&list)}
 }
 
-// Fields copies the bodies that it reads: each of them would keep the whole snapshot in memory for
-// as long as the event is kept.
+// Fields codes the floor, the events and the summary of the dropped ones.
 func (h *history) Fields(k *codec.Coder) {
 	k.Uint64((*uint64)(&h.floor))
-	kept := h.kept()
 	if k.Reading {
-		codec.List(k, &kept)
+		h.readEvents(k)
 	} else {
-		k.Count(len(kept))
-		h.views.Freeze(k)
-		k.Defer(func(k *codec.Coder) {
-			for i := 0; i < len(kept) && k.Yield(); i++ {
-				k.Element(&kept[i])
-			}
-		})
+		h.writeEvents(k)
 	}
 	if k.Has(version.Second) {
 		if k.Reading {
@@ -154,13 +148,32 @@ func (h *history) Fields(k *codec.Coder) {
 		}
 		h.trimmed.Fields(k)
 	}
-	if !k.Reading {
-		return
-	}
-	h.events, h.start, h.bytes = kept, 0, 0
-	for i := range kept {
-		kept[i].Body = table.Clone(kept[i].Body)
-		h.bytes += uint64(len(kept[i].Name) + len(kept[i].Body))
+}
+
+func (h *history) writeEvents(k *codec.Coder) {
+	kept := h.kept()
+	k.Count(len(kept))
+	h.views.Freeze(k)
+	k.Defer(func(k *codec.Coder) {
+		var e command.Event
+		var buffer []byte
+		for i := 0; i < len(kept) && k.Yield(); i++ {
+			e = kept[i].whole(&buffer)
+			k.Element(&e)
+		}
+	})
+}
+
+// readEvents copies the bodies, because each would otherwise keep a buffer of the reader in memory.
+func (h *history) readEvents(k *codec.Coder) {
+	h.events, h.start, h.bytes = nil, 0, 0
+	latest := latestValues{}
+	var e command.Event
+	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
+		k.Element(&e)
+		kept := latest.keep(e)
+		h.events = append(h.events, kept)
+		h.bytes += kept.size()
 	}
 }
 

@@ -178,13 +178,15 @@ type keyChange struct {
 	kind command.EventKind
 	key  string
 	body []byte
+
+	value, previous []byte // if the table shares them
 }
 
 // note adds t.change to made. It encodes it at once, because the previous value is about to be overwritten.
 func (t *keys) note(a *apply, kind command.EventKind, made *changes) {
 	c := &t.change
 	size := 2*(len(c.Entry.Key)+entryBytes) + len(c.Entry.Value) + len(c.Prev.Value)
-	made.all = append(made.all, keyChange{kind, c.Entry.Key, a.Encode(c, size)})
+	made.all = append(made.all, keyChange{kind, c.Entry.Key, a.Encode(c, size), keytable.Shared(c.Entry.Value), keytable.Shared(c.Prev.Value)})
 	made.next++
 	*c = command.Change{}
 }
@@ -192,8 +194,7 @@ func (t *keys) note(a *apply, kind command.EventKind, made *changes) {
 // tell records the events and returns the revision of the last change; 0 if there was none.
 func (c *changes) tell(a *apply) (last command.Rev) {
 	for i := range c.all {
-		one := &c.all[i]
-		last = a.change(command.Event{Kind: one.kind, Name: one.key, Body: one.body, Last: i == len(c.all)-1})
+		last = a.change(&c.all[i], i == len(c.all)-1)
 	}
 	return last
 }
@@ -242,6 +243,9 @@ func (t *keys) number(m *Machine, dir string) string {
 // put creates or replaces the record of a key.
 func (t *keys) put(a *apply, key string, op *command.KeyOp, at keytable.Cursor, made *changes) {
 	r := record{KeyEntry: command.KeyEntry{Key: key, Value: op.Value, Rev: made.next, Created: made.next, Session: op.Session}}
+	if keytable.Shared(r.Value) != nil {
+		r.Value = table.Clone(r.Value) // it is part of a log entry
+	}
 	r.Due, r.Real = expiry(a, op)
 	if at.Found {
 		old := at.Record()
@@ -260,7 +264,10 @@ func (t *keys) put(a *apply, key string, op *command.KeyOp, at keytable.Cursor, 
 // touch gives a key that exists a new lifetime. It returns the key's revision, which stays.
 func (t *keys) touch(a *apply, op *command.KeyOp, at keytable.Cursor) command.Rev {
 	r := at.Record()
-	r.Key, r.Value = op.Key, table.Clone(r.Value) // Set overwrites the page that they are in
+	r.Key = op.Key
+	if keytable.Shared(r.Value) == nil {
+		r.Value = table.Clone(r.Value) // Set overwrites the page that it is in
+	}
 	t.detach(&r)
 	r.Due, r.Real = expiry(a, op)
 	at.Set(&r)
@@ -425,6 +432,9 @@ func (t *keys) restore(k *codec.Coder) {
 	var r record
 	if recordFields(k, &r); k.Err != nil {
 		return
+	}
+	if keytable.Shared(r.Value) != nil {
+		r.Value = codec.Keep(k, r.Value)
 	}
 	if !t.byName.Add(&r) {
 		k.Fail("key twice")

@@ -120,10 +120,11 @@ func (timeless) due(*apply) {}
 
 func (timeless) next() (clock uint64, some bool) { return 0, false }
 
-// change publishes an event and keeps it in the history.
-func (a *apply) change(e command.Event) command.Rev {
+// change publishes the event of a key's change, and keeps it in the history. last marks the end of a transaction.
+func (a *apply) change(c *keyChange, last bool) command.Rev {
+	e := command.Event{Kind: c.kind, Name: c.key, Body: c.body, Last: last}
 	e.Rev = a.Publish(e)
-	a.m.history.add(e)
+	a.m.history.keep(keepChange(e, c.value, c.previous))
 	return e.Rev
 }
 

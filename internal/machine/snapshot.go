@@ -48,9 +48,25 @@ func (m *Machine) Restore(b []byte) error {
 
 // Load returns the state that the next size bytes of r encode. It reads them in pieces. An error of
 // r is wrapped, and a panic is returned as a [*PanicError].
-func Load(r io.Reader, size int64) (_ *Machine, err error) {
+func Load(r io.Reader, size int64) (*Machine, error) {
+	return loadFrom(codec.StreamReader(r, uint64(max(size, 0))))
+}
+
+// Verify is [Load] that returns only the [Machine.Size] of the state. It needs no memory for the payloads,
+// checkpoints and results of tasks, or for the long values of keys.
+func Verify(r io.Reader, size int64) (int64, error) {
+	k := codec.StreamReader(r, uint64(max(size, 0)))
+	codec.DiscardValues(k)
+	m, err := loadFrom(k)
+	if err != nil {
+		return 0, err
+	}
+	return m.Size(), nil
+}
+
+func loadFrom(k *codec.Coder) (_ *Machine, err error) {
 	defer Contain("snapshot decoding", &err)
-	m, err := decodedFrom(codec.StreamReader(r, uint64(max(size, 0))), nil)
+	m, err := decodedFrom(k, nil)
 	if err != nil {
 		return nil, fmt.Errorf("machine: snapshot: %w", err)
 	}

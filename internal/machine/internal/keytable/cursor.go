@@ -22,7 +22,7 @@ func (c Cursor) Record() (r Record) {
 	return r
 }
 
-// Set stores a copy of r, which must have the rank and key that were sought.
+// Set stores a copy of r, which must have the rank and key that were sought. A [Shared] value is not copied.
 func (c Cursor) Set(r *Record) {
 	t, h := c.table, headerOf(r)
 	if !c.Found && c.span.count == maxRecords {

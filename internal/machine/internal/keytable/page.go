@@ -72,7 +72,7 @@ func (p *page) write(c cell, r *Record) {
 		p.blobs[c[atBlob]].key = r.Key // shared with the indexes
 	}
 	if c[atFlags]&longValue != 0 {
-		p.blobs[c[atBlob]].value = slices.Clone(r.Value)
+		p.blobs[c[atBlob]].value = r.Value
 	}
 }
 

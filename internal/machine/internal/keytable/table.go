@@ -23,6 +23,15 @@ type Record struct {
 	Rank uint64 // 0 except in an index, where it is the indexed field
 }
 
+// Shared returns value if a table stores it without a copy, and nil if it is short enough to be copied into a
+// page. Neither the table nor its caller may write to a shared value, so it stays valid after the key has changed.
+func Shared(value []byte) []byte {
+	if len(value) > maxValueBytes {
+		return value
+	}
+	return nil
+}
+
 // Left returns the ns until r expires, given the cluster time and the real time. It is 0 if r has
 // expired or never does.
 func (r *Record) Left(clock, now uint64) uint64 {

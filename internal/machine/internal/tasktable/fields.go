@@ -341,7 +341,7 @@ func (t *Table) readTasks(k *codec.Coder) {
 		var s stored
 		if s.Fields(&one); one.Err != nil {
 			k.Err = one.Err
-		} else if !t.restore(&s) {
+		} else if !t.restore(k, &s) {
 			k.Fail("task out of place")
 		}
 	}
@@ -402,8 +402,8 @@ func (t *Table) rejoin(k *codec.Coder) {
 	}
 }
 
-// restore puts a task at the end of its place. It returns false if there is no such place.
-func (t *Table) restore(s *stored) bool {
+// restore puts a task that k has read at the end of its place. It returns false if there is no such place.
+func (t *Table) restore(k *codec.Coder, s *stored) bool {
 	q, w := t.queues[s.queue], t.worker(s.session, s.queue)
 	to := s.place
 	if to == command.StateStopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
@@ -417,12 +417,12 @@ func (t *Table) restore(s *stored) bool {
 	}
 	x := &task{id: s.id, queue: q, claim: s.claim, submitted: s.submitted, attempt: s.attempt, lost: s.lost, priority: s.priority, rank: s.rank, crashes: s.crashes}
 	if len(s.payload) > 0 {
-		x.payload = table.Clone(s.payload)
+		x.payload = codec.Keep(k, s.payload)
 	}
 	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
 		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || s.corrected != 0 || to >= command.StateDone {
 		more := s.extras
-		more.checkpoint, more.value = table.Clone(more.checkpoint), table.Clone(more.value)
+		more.checkpoint, more.value = codec.Keep(k, more.checkpoint), codec.Keep(k, more.value)
 		x.more = &more
 	}
 	if s.members != nil || s.memberOf != 0 {

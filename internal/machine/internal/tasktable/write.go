@@ -117,6 +117,7 @@ func (t *Table) writeTasks(k *codec.Coder, owners *ownerImage) {
 	}
 	w.image.Newer = func(id codec.RecordID) bool { return id.Addr.(*task).id > newest }
 	w.image.Number = func(id codec.RecordID) uint64 { return uint64(id.Addr.(*task).id) }
+	w.image.Splice = spliceTask
 	w.addClaims(owners)
 	for _, q := range queues {
 		if q.count[command.StateBlocked] > 0 { // a lane without blocked tasks adds nothing, so only move needs the barrier
@@ -133,6 +134,15 @@ func writeTask(k *codec.Coder, id codec.RecordID) (next any, ok bool) {
 	s.Fields(k)
 	k.PrefixLength(at)
 	return x.mates.Next, true
+}
+
+// spliceTask lets a view share the payload, checkpoint and result of a task. They are replaced, but never written to.
+func spliceTask(id codec.RecordID, encoded []byte) *codec.Spliced {
+	x := id.Addr.(*task)
+	if x.more == nil {
+		return codec.Splice(encoded, x.payload)
+	}
+	return codec.Splice(encoded, x.payload, x.more.checkpoint, x.more.value)
 }
 
 func (w *taskWriter) addQueue(q *queue) {

@@ -1,0 +1,136 @@
+package machine
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+const sharedValues, sharedBytes = 200, 16 << 10
+
+func randomValue(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.Read(b)
+	return b
+}
+
+// copiesKept returns by how many copies of all shared values work grows the heap.
+func copiesKept(work func()) float64 {
+	before := liveHeap()
+	work()
+	return (float64(liveHeap()) - float64(before)) / (sharedValues * sharedBytes)
+}
+
+func TestTheHistoryReturnsAndCountsTheEventsAsTheyWerePublished(t *testing.T) {
+	c := newBulk(t, command.Bounds{})
+	var published []command.Event
+	sizes := []int{0, 255, 256, codec.MinShared - 1, codec.MinShared, 4000}
+	for _, a := range sizes {
+		for _, b := range sizes {
+			same := command.KeyOp{Kind: command.KeyPut, Key: "k", Value: make([]byte, b)}
+			c.add(c.owner, command.OpTxn, &command.Txn{Ops: []command.KeyOp{
+				{Kind: command.KeyPut, Key: "k", Value: randomValue(a)}, same, same, {Kind: command.KeyDelete, Key: "k"},
+				{Kind: command.KeyPut, Key: "k", Value: randomValue(b)},
+			}})
+			entry := command.AppendEntry(nil, command.Stamp{Clock: 1, Wall: 1}, c.cmds)
+			out, err := c.m.Apply(c.m.applied+1, 1, entry)
+			require.NoError(t, err)
+			clear(entry) // nothing may be shared with the log
+			published, c.cmds = append(published, out.Events...), nil
+		}
+	}
+	require.Len(t, published, 5*len(sizes)*len(sizes))
+	counted := 0
+	for _, e := range published {
+		counted += len(e.Name) + len(e.Body)
+	}
+	restarted := New()
+	require.NoError(t, restarted.Restore(c.m.Encode()))
+	for _, m := range []*Machine{c.m, restarted} {
+		var list command.EventList
+		require.NoError(t, command.Decode(m.history.query(&command.Query{Topic: command.TopicKeys}, m.LastRev).Body, &list))
+		require.Equal(t, published, list.Events)
+		require.EqualValues(t, counted, m.history.bytes)
+	}
+}
+
+func TestTheHistoryHoldsEachValueOnce(t *testing.T) {
+	c, restarted := newBulk(t, command.Bounds{}), New()
+	require.Less(t, copiesKept(func() {
+		for i := range sharedValues {
+			c.put(command.KeyOp{Key: fmt.Sprint(i % 5), Value: randomValue(sharedBytes)})
+		}
+	}), 1.5)
+	require.Less(t, copiesKept(func() { require.NoError(t, restarted.Restore(c.m.Encode())) }), 1.5)
+	require.Equal(t, c.m.Digest(), restarted.Digest())
+}
+
+func TestAViewSharesThePayloadsOfTasksThatChange(t *testing.T) {
+	c := newBulk(t, command.Bounds{})
+	for range sharedValues {
+		c.submit(command.TaskSpec{Payload: randomValue(sharedBytes)})
+	}
+	want, view := c.m.Encode(), c.m.Freeze()
+	cancel := func(from int) {
+		for i := from; i < sharedValues; i += 2 {
+			c.do(c.other, command.OpCancelTask, &command.CancelTask{ID: command.TaskID(firstTask + i)})
+		}
+	}
+	require.Less(t, copiesKept(func() { cancel(1) }), 0.25, "the neighbors of a task change too")
+	cancel(0)
+	requireSameSnapshot(t, want, encodeView(t, view, func() {}))
+}
+
+func TestVerifyingKeepsNoValues(t *testing.T) {
+	c := newBulk(t, command.Bounds{Events: 1})
+	for i := range sharedValues {
+		c.submit(command.TaskSpec{Payload: randomValue(sharedBytes)})
+		c.put(command.KeyOp{Key: fmt.Sprint(i), Value: randomValue(sharedBytes)})
+	}
+	state := c.m.Encode()
+	end := &heapAtEnd{Reader: bytes.NewReader(state)}
+	before := liveHeap()
+	size, err := Verify(end, int64(len(state)))
+	require.NoError(t, err)
+	require.Equal(t, c.m.Size(), size)
+	require.InDelta(t, before, end.heap, sharedValues*sharedBytes/2)
+	runtime.KeepAlive(state)
+}
+
+// heapAtEnd measures the heap when its last byte is read.
+type heapAtEnd struct {
+	*bytes.Reader
+	heap uint64
+}
+
+func (r *heapAtEnd) Read(b []byte) (int, error) {
+	if len(b) >= r.Len() {
+		r.heap = liveHeap()
+	}
+	return r.Reader.Read(b)
+}
+
+func TestVerifyFailsExactlyWhereLoadDoes(t *testing.T) {
+	c := newBulk(t, command.Bounds{Events: 1})
+	c.submit(command.TaskSpec{Payload: make([]byte, 20), Unique: "u"})
+	c.put(command.KeyOp{Key: "k", Value: make([]byte, 300), Session: c.owner})
+	state, refused := c.m.Encode(), 0
+	for i := range state {
+		damaged := bytes.Clone(state)
+		damaged[i]++
+		_, want := Load(bytes.NewReader(damaged), int64(len(state)))
+		_, got := Verify(bytes.NewReader(damaged), int64(len(state)))
+		require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), "byte %d", i)
+		if want != nil {
+			refused++
+		}
+	}
+	require.Greater(t, refused, 100)
+}
