@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive"
 	"github.com/clatter-go/clatter/node/internal/leaveplan"
@@ -52,7 +53,7 @@ type BackupStatus struct {
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
 
 // startBackups starts the archiver if the configuration needs one.
-func (n *Node) startBackups(cfg *Config, keys [][]byte) {
+func (n *Node) startBackups(cfg *Config, env seam.Env, keys [][]byte) {
 	if cfg.seeded() == "" {
 		return
 	}
@@ -60,7 +61,7 @@ func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 	n.backups = archive.Start(archive.Config{
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
 		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, Strict: b.Strict, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
-		Cluster: n.cluster, Node: n.name, Secrets: n.secrets.Current,
+		Cluster: n.cluster, Node: n.name, Secrets: n.secrets.Current, SpoolDir: diskPath(cfg, env),
 		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name),
 	})
 }

@@ -37,10 +37,19 @@ func (n *Node) watchEnvironment(cfg *Config, env seam.Env, addr *hostaddr.Watch)
 		checkAddr = func(ctx context.Context) error { return addr.Check(ctx, n.hasRemotePeer) }
 	}
 	var checkDir func() error
-	if dir, err := filepath.Abs(cfg.Dir); err == nil && cfg.Dir != "" && env.FS == vfs.OS() {
+	if dir := diskPath(cfg, env); dir != "" {
 		checkDir = datadir.Checker(dir, n.hasLog)
 	}
 	n.environment.Start(cfg.Logger.With("node", n.name), n.wire, checkAddr, checkDir)
+}
+
+// diskPath returns the absolute path of the data directory, or "" if the node has none on a real file system.
+func diskPath(cfg *Config, env seam.Env) string {
+	dir, err := filepath.Abs(cfg.Dir)
+	if err != nil || cfg.Dir == "" || env.FS != vfs.OS() {
+		return ""
+	}
+	return dir
 }
 
 func (n *Node) hasRemotePeer() bool {

@@ -199,7 +199,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	}
 	n.started.Store(n.engine)
 	n.watchForPolicy(n.engine)
-	n.startBackups(&cfg, backupKeys)
+	n.startBackups(&cfg, env, backupKeys)
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
 	others := peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}

@@ -22,6 +22,7 @@ func (a *Archiver) SaveAside(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	defer data.Close()
 	name := fmt.Sprintf("conflict-%016x-%d-%s.backup", a.cfg.Replica.Position().Cluster, index, a.cfg.Node)
 	if err := a.folder.putAndCompare(ctx, name, data); err != nil {
 		return "", err

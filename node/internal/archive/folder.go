@@ -7,11 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/node/backup"
-	"github.com/clatter-go/clatter/node/internal/backupfile"
+	"github.com/clatter-go/clatter/node/internal/archive/spool"
 )
 
 const (
@@ -127,30 +126,34 @@ func (f *folder) delete(ctx context.Context, name string) error {
 	return f.call(ctx, "delete "+f.path(name), 0, func(ctx context.Context) error { return f.store.Delete(ctx, f.path(name)) })
 }
 
-// writeError is a failure of putAndCompare before the object was stored.
+// writeError is a failure of the store in putAndCompare, before the object was stored.
 type writeError struct{ error }
 
 func (e writeError) Unwrap() error { return e.error }
 
 // putAndCompare writes an object whose content never changes, and reads it back. It deletes one that differs.
-func (f *folder) putAndCompare(ctx context.Context, name string, data *backupfile.Blocks) error {
-	file := &backupfile.Blocks{Parts: slices.Clone(data.Parts), Size: data.Size} // an abandoned attempt may outlast data.Drain
-	err := f.hedged(ctx, &f.writes, "write "+f.path(name), file.Size, func(ctx context.Context, p *progress) error {
+func (f *folder) putAndCompare(ctx context.Context, name string, data *spool.File) error {
+	size := data.Size()
+	err := f.hedged(ctx, &f.writes, "write "+f.path(name), size, func(ctx context.Context, p *progress) error {
+		// An abandoned attempt may still reach the store, and must not replace the object with a part of it.
+		if !data.Retain() {
+			return context.Canceled
+		}
+		defer data.Release()
 		// The reader can seek, which lets a store's client repeat a request.
-		return f.store.Put(ctx, f.path(name), io.NewSectionReader(watchedFile{file, p}, 0, file.Size), file.Size)
+		return f.store.Put(ctx, f.path(name), io.NewSectionReader(watchedFile{data, p}, 0, size), size)
 	})
+	if errors.Is(err, spool.ErrUnreadable) {
+		return errors.Join(err, f.delete(ctx, name)) // the store may have kept a part
+	}
 	if err != nil {
 		return writeError{err}
 	}
 	stored := sha256.New()
-	if err := f.read(ctx, name, data.Size+1, stored); err != nil {
+	if err := f.read(ctx, name, size+1, stored); err != nil {
 		return err
 	}
-	written := sha256.New()
-	for _, part := range data.Parts {
-		written.Write(part)
-	}
-	if !bytes.Equal(stored.Sum(nil), written.Sum(nil)) {
+	if !bytes.Equal(stored.Sum(nil), data.Sum()) {
 		return errors.Join(fmt.Errorf("read back %s: the backup store returned other bytes than were written", f.path(name)), f.delete(ctx, name))
 	}
 	return nil

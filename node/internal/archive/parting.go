@@ -102,5 +102,6 @@ func (a *Archiver) saveParting(ctx context.Context) {
 		a.cfg.Logger.Warn("backups: this node leaves without saving its state, so the final backup depends on the last voter", "err", display.Error(err))
 		return
 	}
+	b.data.Close()
 	a.cfg.Logger.Info("backups: this node leaves, and has saved its state in case the last voter cannot", "backup", a.folder.path(b.name))
 }

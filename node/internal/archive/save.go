@@ -11,28 +11,37 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/archive/spool"
 	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
-// encode returns the replica's state as a compressed and, with a key, encrypted file. It is built in
-// memory so that a slow store does not make the replica keep old versions of its records.
-func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *backupfile.Blocks, index uint64, err error) {
-	var buf backupfile.Blocks
-	err = a.Encrypted(&buf, func(w io.Writer) error {
+// encode returns the replica's state as a compressed and, with a key, encrypted file, which the caller must close.
+// It is built before the upload so that a slow store does not make the replica keep old versions of its records.
+func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *spool.File, index uint64, err error) {
+	data = spool.New()
+	source := func(ctx context.Context, to backupfile.Target) error {
+		return a.cfg.Replica.Copy(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
+			a.spool.Offload(data, size)
+			return to(index, rev, size)
+		})
+	}
+	err = a.Encrypted(data, func(w io.Writer) error {
 		compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // fails only for an invalid level
-		index, err = backupfile.Write(ctx, compressed, a.cfg.Cluster, taken, a.cfg.Replica.Copy)
+		index, err = backupfile.Write(ctx, compressed, a.cfg.Cluster, taken, source)
 		return errors.Join(err, compressed.Close())
 	})
 	if err != nil {
+		data.Close()
 		return nil, 0, fmt.Errorf("encode the state: %w", err)
 	}
-	return &buf, index, nil
+	return data, index, nil
 }
 
-// save stores the replica's state, which was current at the time taken.
+// save stores the replica's state, which was current at the time taken. The caller must verify the result, or close its data.
 func (a *Archiver) save(ctx context.Context, taken time.Time) (saved, error) {
 	began := time.Now()
 	data, index, err := a.encode(ctx, taken)
@@ -42,6 +51,7 @@ func (a *Archiver) save(ctx context.Context, taken time.Time) (saved, error) {
 	o := a.known().owner
 	f := file{owner: o, name: o.backupName(index, taken, a.cfg.Node), index: index, taken: taken}
 	if err := a.folder.putAndCompare(ctx, f.name, data); err != nil {
+		data.Close()
 		return saved{}, err
 	}
 	took := time.Since(began)
@@ -50,7 +60,7 @@ func (a *Archiver) save(ctx context.Context, taken time.Time) (saved, error) {
 			"backup_took", took.Round(time.Millisecond), "leave_timeout", a.cfg.LeaveTimeout)
 	}
 	a.update(func(s *state) { s.newest, s.saveTime = f, took })
-	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", data.Size, "took", took)
+	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", data.Size(), "took", took)
 	return saved{f, data}, nil
 }
 

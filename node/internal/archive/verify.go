@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/node/internal/archive/spool"
 	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
-// verifyEvery is the time between two backups that a process decodes. Decoding takes as much memory as
-// the state, so the others are only read back and compared.
+// verifyEvery is the time between two backups that a process decodes. Decoding a state of small records takes
+// as much memory as that state, so the others are only read back and compared.
 const verifyEvery = time.Hour
 
 // collectAbove is the size of a backup after which garbage is collected. A collection that has run during
@@ -26,11 +27,11 @@ var errUndecodable = errors.New("this build cannot decode a backup that it has j
 // saved is a backup that is in the store, with the bytes that the store has returned for it. The zero value is none.
 type saved struct {
 	file
-	data *backupfile.Blocks
+	data *spool.File
 }
 
 // verify decodes a backup as a restore would, unless this process has decoded one within verifyEvery.
-// It uses up b.data.
+// It closes b.data.
 //
 // A backup that fails is kept, because its bytes may be whole and readable by a corrected build. It
 // replaces the previous one that failed, so that the store does not fill up while nothing is pruned.
@@ -39,28 +40,26 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 	if b.data == nil {
 		return nil
 	}
-	used := b.data.Size
+	used := b.data.Size()
 	defer func() {
-		if *b.data = (backupfile.Blocks{}); used >= collectAbove {
+		b.data.Close()
+		if used >= collectAbove {
 			runtime.GC()
 		}
 	}()
 	if before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
 		return nil
 	}
-	plain, err := Decrypt(contextReader{ctx, b.data.Drain()}, a.cfg.Keys)
-	if err == nil {
-		var m *machine.Machine
-		if m, err = a.decode(plain); m != nil {
-			used = max(used, m.Size())
-		}
-	}
+	memory, err := a.check(ctx, b.data)
+	used = max(used, memory)
 	switch {
 	case err == nil:
 		a.update(func(s *state) { s.verified, s.verifiedAt, s.undecodable = b.file, time.Now(), file{} })
 		return nil
 	case ctx.Err() != nil: // the backup is saved, and merely not verified
 		return nil
+	case errors.Is(err, spool.ErrUnreadable):
+		return fmt.Errorf("the backup %s was saved, but not verified: %w", a.folder.path(b.name), err)
 	}
 	a.update(func(s *state) { s.undecodable = b.file })
 	if last := before.undecodable.name; last != "" && last != b.name {
@@ -69,6 +68,22 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 		}
 	}
 	return fmt.Errorf("%w (%s): %w; keep the nodes running and keep all backups, and report this bug in clatter", errUndecodable, a.folder.path(b.name), err)
+}
+
+// check decodes data, and returns the estimated memory of its state. A read from a disk that hangs cannot be
+// interrupted, so it is abandoned like a call of the store when ctx ends.
+func (a *Archiver) check(ctx context.Context, data *spool.File) (int64, error) {
+	var memory atomic.Int64
+	err := a.folder.attempt(ctx, func(ctx context.Context) error {
+		plain, err := Decrypt(contextReader{ctx, data.Drain()}, a.cfg.Keys)
+		if err != nil {
+			return err
+		}
+		head, n, err := backupfile.Verify(plain)
+		memory.Store(n)
+		return a.unusable(head, err)
+	})
+	return memory.Load(), err
 }
 
 // contextReader fails once its context has ended.

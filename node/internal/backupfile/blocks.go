@@ -27,17 +27,6 @@ func (b *Blocks) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (b *Blocks) ReadAt(p []byte, offset int64) (n int, err error) {
-	for n < len(p) {
-		at := offset + int64(n)
-		if at >= b.Size {
-			return n, io.EOF
-		}
-		n += copy(p[n:], b.Parts[at/BlockBytes][at%BlockBytes:])
-	}
-	return n, nil
-}
-
 // Drain returns a reader that drops each block once it is read, so that a backup and its decoded state
 // are not in memory together. b is empty afterwards.
 func (b *Blocks) Drain() io.Reader {

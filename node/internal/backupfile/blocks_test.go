@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"testing"
-	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,6 +17,8 @@ func TestBlocksReturnWhatWasWritten(t *testing.T) {
 			_, err := b.Write(piece)
 			require.NoError(t, err)
 		}
-		require.NoError(t, iotest.TestReader(io.NewSectionReader(&b, 0, b.Size), want))
+		got, err := io.ReadAll(b.Drain())
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(want, got))
 	}
 }

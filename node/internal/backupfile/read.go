@@ -29,7 +29,7 @@ type Invalid string
 
 func (e Invalid) Error() string { return string(e) }
 
-// Load returns the first line of a backup and its decoded state. Errors are as for readWhole.
+// Load returns the first line of a backup and its decoded state. Errors are as for read.
 func Load(r io.Reader) (Head, *machine.Machine, error) {
 	head, state, err := readWhole(r)
 	if err != nil {
@@ -42,46 +42,86 @@ func Load(r io.Reader) (Head, *machine.Machine, error) {
 	return head, m, nil
 }
 
-// readWhole returns the first line and the state of a backup, which may be compressed with gzip.
-// It reads r to its end. What is wrong with the backup is an Invalid, other errors are those of r.
-// No error quotes the input, which may be a secret that was given by mistake.
-func readWhole(r io.Reader) (head Head, _ *Blocks, _ error) {
-	in, compressed, err := decompress(r)
+// Verify fails where Load would, and otherwise returns the estimated memory of the state. It holds neither
+// the backup nor the users' values. It decodes before it knows the checksum, so it is only for a backup that
+// this process has written.
+func Verify(r io.Reader) (head Head, memory int64, err error) {
+	var undecodable error
+	head, err = read(r, func(state io.Reader, size int64) { memory, undecodable = machine.Verify(state, size) })
+	if err == nil && undecodable != nil {
+		err = Invalid(undecodable.Error())
+	}
+	return head, memory, err
+}
+
+// readWhole is read that returns the state.
+func readWhole(r io.Reader) (Head, *Blocks, error) {
+	var whole Blocks // grows with what comes: the length is only a claim
+	head, err := read(r, func(state io.Reader, _ int64) {
+		_, _ = io.Copy(&whole, state) // read reports the error
+	})
 	if err != nil {
 		return head, nil, err
+	}
+	return head, &whole, nil
+}
+
+// read returns the first line of a backup, which may be compressed with gzip, and lets use read its state.
+// It reads r to its end. What is wrong with the backup is an Invalid, other errors are those of r.
+// No error quotes the input, which may be a secret that was given by mistake.
+func read(r io.Reader, use func(state io.Reader, size int64)) (head Head, _ error) {
+	in, compressed, err := decompress(r)
+	if err != nil {
+		return head, err
 	}
 	line, head, err := readHead(in, compressed)
 	if err != nil {
-		return head, nil, err
+		return head, err
 	}
 	sum := sha256.New()
 	sum.Write(line)
-	var state Blocks // grows with what comes: the length is only a claim
-	n, err := io.CopyN(io.MultiWriter(&state, sum), in, head.Bytes)
+	sticky := &stickyReader{r: in}
+	state := &io.LimitedReader{R: io.TeeReader(sticky, sum), N: head.Bytes}
+	use(state, head.Bytes)
+	_, err = io.CopyN(io.Discard, state, state.N)
+	n := head.Bytes - state.N
 	want := make([]byte, sha256.Size)
 	if err == nil {
-		_, err = io.ReadFull(in, want)
+		_, err = io.ReadFull(sticky, want)
 	}
 	switch {
 	case endsEarly(err) && n < head.Bytes:
-		return head, nil, Invalid(fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes))
+		return head, Invalid(fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes))
 	case endsEarly(err):
-		return head, nil, Invalid("it is truncated: it ends in its checksum")
+		return head, Invalid("it is truncated: it ends in its checksum")
 	case err != nil:
-		return head, nil, err
+		return head, err
 	}
 	rest, err := peek(in, len(magic)+16)
 	switch intact := bytes.Equal(want, sum.Sum(nil)); {
 	case err != nil:
-		return head, nil, err
+		return head, err
 	case !intact && len(rest) > 0:
-		return head, nil, Invalid(fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice))
+		return head, Invalid(fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice))
 	case !intact:
-		return head, nil, Invalid(fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes))
+		return head, Invalid(fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes))
 	case len(rest) > 0:
-		return head, nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
+		return head, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
 	}
-	return head, &state, nil
+	return head, nil
+}
+
+// stickyReader repeats the first error of r.
+type stickyReader struct {
+	r   io.Reader
+	err error
+}
+
+func (s *stickyReader) Read(b []byte) (n int, _ error) {
+	if s.err == nil {
+		n, s.err = s.r.Read(b)
+	}
+	return n, s.err
 }
 
 // ReadHead returns the first line of a backup, and does not check the rest.
