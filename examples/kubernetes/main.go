@@ -23,19 +23,31 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	cfg := node.Config{
-		Name:       os.Getenv("POD_NAME"), // stays with the volume
-		Dir:        os.Getenv("DATA_DIR"),
-		Listen:     ":7946",
-		Advertise:  net.JoinHostPort(os.Getenv("POD_IP"), "7946"),
-		Join:       []string{"dns://" + os.Getenv("PEERS")}, // the headless service: all pods, also those that are not ready
-		Expect:     expect(os.Getenv("POD_NAME")),
-		TCP:        node.TCPAccept, // for the command line, through kubectl port-forward
-		SecretFile: os.Getenv("SECRET_FILE"),
+	cfg, err := config()
+	if err == nil {
+		err = run(ctx, cfg, ":8080", ":8081")
 	}
-	if err := run(ctx, cfg, ":8080", ":8081"); err != nil {
+	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+// config takes the pod's identity and addresses from variables of its own, and all other settings,
+// such as CLATTER_MEMORY_BYTES, from the standard ones.
+func config() (node.Config, error) {
+	cfg, err := node.ConfigFromEnv()
+	if err != nil {
+		return node.Config{}, err
+	}
+	cfg.Name = os.Getenv("POD_NAME") // stays with the volume
+	cfg.Dir = os.Getenv("DATA_DIR")
+	cfg.Listen = ":7946"
+	cfg.Advertise = net.JoinHostPort(os.Getenv("POD_IP"), "7946")
+	cfg.Join = []string{"dns://" + os.Getenv("PEERS")} // the headless service: all pods, also those that are not ready
+	cfg.Expect = expect(cfg.Name)
+	cfg.TCP = node.TCPAccept // for the command line, through kubectl port-forward
+	cfg.SecretFile = os.Getenv("SECRET_FILE")
+	return cfg, nil
 }
 
 // expect lets only the first three pods bootstrap a cluster. DNS omits pods that wait for a machine
