@@ -165,6 +165,21 @@ groups:
           summary: The state takes {{ $value | humanizePercentage }} of memory_bytes. From 72% new tasks may be refused, and from 75% other data.
           description: Give the voters more memory and raise the limit with Admin.SetLimit, or delete data that is no longer needed.
 
+      # It fires at once because a backlog grows fast, and looks back so that it outlasts a kill.
+      - alert: ClatterMemoryAtRisk
+        expr: |
+          min by (job) (last_over_time(clatter_memory_advised_limit_bytes[5m]))
+          and on (job) last_over_time(clatter_memory_at_risk[5m]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The state of {{ $labels.job }} can outgrow the memory of a voter or standby.
+          description: >-
+            {{ if gt $value 0.0 }}Add memory, or set memory_bytes to at most {{ $value | printf "%.0f" }}
+            {{- range printf "min(last_over_time(clatter_memory_advised_gomemlimit_bytes{job=%q}[5m]))" $labels.job | query }}
+            and GOMEMLIMIT to {{ .Value | printf "%.0f" }}{{ end }}.
+            {{- else }}Add memory, because not even the lowest memory_bytes fits.{{ end }}
+            'clatter doctor' names the node and the sizes.
+
       - alert: ClatterWallClockWrong
         expr: |
           max by (job) (

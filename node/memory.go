@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/internal/memwatch"
 	"github.com/clatter-go/clatter/node/internal/sizing"
@@ -59,4 +60,42 @@ func (n *Node) memoryLimit(ctx context.Context) (int64, error) {
 		}
 	}
 	return 0, err
+}
+
+// memoryMonitor returns nil for a node that never has a replica, and on a simulated network, where the
+// limits of the process say nothing about one node.
+func (n *Node) memoryMonitor(cfg *Config, env seam.Env) *memwatch.Monitor {
+	limits := env.Memory
+	if limits == nil && env.Listen == nil {
+		limits = new(memwatch.Host).Limits
+	}
+	if limits == nil || cfg.ClientOnly {
+		return nil
+	}
+	return &memwatch.Monitor{Log: cfg.Logger.With("node", n.name), Limits: limits, NoDir: cfg.Dir == ""}
+}
+
+func (n *Node) watchMemory() {
+	if n.memory != nil {
+		n.sessions.Go(func(ctx context.Context) { n.memory.Run(ctx, n.engine.LocalState().Position) })
+	}
+}
+
+// memoryStatus returns nil unless this node has a replica and knows a limit of its process.
+func (n *Node) memoryStatus() *memwatch.Status {
+	if n.memory == nil {
+		return nil
+	}
+	s := n.memory.Status(n.engine.LocalState().Position())
+	if s.Process.Available() == 0 {
+		return nil
+	}
+	return &s
+}
+
+var memoryMetrics = []metric[*memwatch.Status]{
+	{"gauge", "clatter_memory_available_bytes", "The lower of the container's limit and GOMEMLIMIT on this voter or standby.", func(s *memwatch.Status) float64 { return float64(s.Process.Available()) }},
+	{"gauge", "clatter_memory_at_risk", "1 while the state or memory_bytes is too large for the memory of this voter or standby.", func(s *memwatch.Status) float64 { return truth(s.Problem.AtRisk()) }},
+	{"gauge", "clatter_memory_advised_limit_bytes", "The highest memory_bytes that fits this voter or standby; 0 if not even the minimum does.", func(s *memwatch.Status) float64 { return float64(s.Process.Fit().MemoryBytes) }},
+	{"gauge", "clatter_memory_advised_gomemlimit_bytes", "The GOMEMLIMIT that belongs to the advised memory_bytes.", func(s *memwatch.Status) float64 { return float64(s.Process.Fit().GoLimit) }},
 }

@@ -77,6 +77,7 @@ func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
 			m.Samples[0].Value = s.counters.Highest(m.Name, m.Samples[0].Value)
 		}
 	}
+	addAll(&all, memoryMetrics, n.memoryStatus())
 	all.attached(s.counters.Accumulate(n.hooks.Metrics.Collect()), false)
 	return all, nil
 }
@@ -96,6 +97,7 @@ const wholeStateWait = 3 * time.Second
 // DescribeMetrics returns every metric that [Node.Metrics] can return, without samples.
 func DescribeMetrics() []Metric {
 	all := metricsOf(&Report{State: &State{}}, &Activity{}, &prom.QueueCounters{}, nil)
+	addAll(&all, memoryMetrics, nil)
 	all.attached(nil, true)
 	for i := range all {
 		all[i].Samples = nil

@@ -38,6 +38,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/datadir"
 	"github.com/clatter-go/clatter/node/internal/hostaddr"
 	"github.com/clatter-go/clatter/node/internal/ledger"
+	"github.com/clatter-go/clatter/node/internal/memwatch"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/node/internal/secretfile"
 	"github.com/clatter-go/clatter/node/internal/selfcheck"
@@ -82,7 +83,8 @@ type Node struct {
 	host      attach.Host
 
 	environment selfcheck.Monitor
-	memoryOnly  bool // the node has neither a data directory nor a backup store
+	memory      *memwatch.Monitor // may be nil
+	memoryOnly  bool              // the node has neither a data directory nor a backup store
 
 	closing atomic.Bool
 	closed  chan struct{}
@@ -134,6 +136,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: record, Version: n.clusterVersion, Audit: n.audit, Logger: cfg.Logger})
 	n.departure.init(cfg)
+	n.memory = n.memoryMonitor(&cfg, seam.From(ctx)) // env has its defaults by now
 	n.memoryOnly = cfg.Dir == "" && cfg.Backups.Store == nil
 	n.scrapes.turn = make(chan struct{}, 1)
 	if id.Fresh {
@@ -221,6 +224,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		n.rules.follow(n, &cfg)
 	}
 	n.watchEnvironment(&cfg, env, addrWatch)
+	n.watchMemory()
 	n.applyMemoryBytes(&cfg)
 	return nil
 }
@@ -238,6 +242,9 @@ func (n *Node) deciding(cfg Config, env seam.Env, id datadir.Identity) consensus
 		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
 	}
 	hidden.Of(&c).OnDeadDropped = func(queue string, dropped uint64) { n.hooks.Queue(queue).DropDead(dropped) }
+	if n.memory != nil {
+		hidden.Of(&c).BeforeLoad = n.memory.BeforeLoad
+	}
 	return c
 }
 

@@ -48,6 +48,9 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.Address.Text(), n.environment.Dir.Text(), cfg.TCP.String()
 		answer.Delay, answer.PeerDelays = n.schedulingDelay(), n.engine.PeerDelays()
 		answer.MemoryBytes = cfg.MemoryBytes
+		if n.memory != nil {
+			answer.Memory = n.memory.Process()
+		}
 		answer.replicaGroup = n.replicaGroup()
 		n.host.Describe(&answer.Details)
 		return json.Marshal(&answer)

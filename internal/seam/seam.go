@@ -21,6 +21,10 @@ type Env struct {
 	// BuildLevel makes the node announce an older build, one that supports no higher cluster version.
 	BuildLevel int
 
+	// Memory returns the container's limit and GOMEMLIMIT, or 0 for none. With Listen and without
+	// Memory, the node does not watch its memory.
+	Memory func() (container, goLimit int64)
+
 	// NoMetrics turns the built-in metrics off, so that a benchmark can measure their cost.
 	NoMetrics bool
 }

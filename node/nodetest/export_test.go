@@ -67,6 +67,18 @@ func (c *Cluster) Begin(ctx context.Context, i int) error {
 	return err
 }
 
+// BeginWithMemory is Begin for a process with these limits.
+func (c *Cluster) BeginWithMemory(ctx context.Context, i int, container, goLimit int64) (err error) {
+	c.net.Rejoin(c.addr(i))
+	env := seam.Env{
+		FS: c.disks[i], Retain: c.retain,
+		Listen: func(addr string) (net.PacketConn, error) { return c.net.Listen(addr) },
+		Memory: func() (int64, int64) { return container, goLimit },
+	}
+	c.nodes[i], err = node.Start(seam.With(ctx, env), c.cfgs[i])
+	return err
+}
+
 // Empty is a cluster of which nothing runs yet.
 func Empty(t testing.TB, n int, opts ...Option) *Cluster { return laid(t, n, opts...) }
 

@@ -307,6 +307,12 @@ var alertFaults = []struct {
 		}
 		s.run(2*time.Minute, nil)
 	}},
+	{alert: "MemoryAtRisk", fault: func(s *scraped) {
+		s.Crash(s.follower)
+		require.NoError(s.t, s.BeginWithMemory(s.t.Context(), s.follower, 512<<20, 358<<20))
+		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitMemoryBytes, 1<<30))
+		s.run(time.Minute, nil)
+	}},
 	{alert: "LimitNearlyReached", fault: func(s *scraped) {
 		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitKeys, 10))
 		for i := range 9 {
@@ -448,6 +454,36 @@ func TestMonitoringFiresEveryAlert(t *testing.T) {
 		})
 	}
 	require.Empty(t, slices.Sorted(maps.Keys(untested)), "alerts without a fault")
+}
+
+func TestMonitoringNamesTheSizesForTheSmallestReplica(t *testing.T) {
+	rules, err := filepath.Abs("../alerts.yml")
+	require.NoError(t, err)
+	var tests []object
+	for limit, advice := range map[string]string{
+		"160432128": "Add memory, or set memory_bytes to at most 160432128 and GOMEMLIMIT to 375390208.",
+		"0":         "Add memory, because not even the lowest memory_bytes fits.",
+	} {
+		alert := object{"exp_labels": object{"job": "shop", "severity": "warning"}, "exp_annotations": object{
+			"summary":     "The state of shop can outgrow the memory of a voter or standby.",
+			"description": advice + " 'clatter doctor' names the node and the sizes.",
+		}}
+		tests = append(tests, object{
+			"interval": "1m",
+			"input_series": []object{
+				{"series": `clatter_memory_at_risk{job="shop",instance="killed"}`, "values": "1 stale"},
+				{"series": `clatter_memory_advised_limit_bytes{job="shop",instance="killed"}`, "values": limit + " stale"},
+				{"series": `clatter_memory_advised_gomemlimit_bytes{job="shop",instance="killed"}`, "values": "375390208 stale"},
+				{"series": `clatter_memory_advised_limit_bytes{job="shop",instance="large"}`, "values": "900000000+0x3"},
+			},
+			"alert_rule_test": []object{{"eval_time": "2m", "alertname": "ClatterMemoryAtRisk", "exp_alerts": []object{alert}}},
+		})
+	}
+	doc, err := json.Marshal(object{"rule_files": []string{rules}, "tests": tests})
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "test.yml")
+	require.NoError(t, os.WriteFile(path, doc, 0o600))
+	promtool(t, "", "test", "rules", path)
 }
 
 // recordHealthy runs work with a long leadership, a few busy locks and one change of the Raft leader.

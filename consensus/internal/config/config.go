@@ -126,6 +126,9 @@ type hooks struct {
 	// OnDeadDropped is called on the leader when a limit has dropped n dead tasks, and with 0 when
 	// one is near. It must not block. Default nil.
 	OnDeadDropped func(queue string, n uint64)
+
+	// BeforeLoad is called with the size of the snapshot that a starting replica is about to load. Default nil.
+	BeforeLoad func(snapshotBytes int64)
 }
 
 // Pace is the timing of the replica. Shorter times replace a dead leader sooner, and a slow one

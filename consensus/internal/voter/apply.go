@@ -85,7 +85,6 @@ func (v *Voter) carryOut(m *raftpb.Message) ([]command.Outcome, []*raftpb.Messag
 	}
 	v.readSeats(false)
 	v.publishState()
-	v.memory.observe(v.cfg.Logger, v.machine.MemoryLimit())
 	if err == nil {
 		v.applied.Store(v.machine.Applied())
 	}

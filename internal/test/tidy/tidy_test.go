@@ -44,6 +44,9 @@ var homes = map[string][]string{
 	"pgregory.net/rapid":                nil,
 	"github.com/anishathalye/porcupine": {"internal/history"},
 	"github.com/ncruces/go-sqlite3":     nil,
+
+	// Not its root package, which sets GOMEMLIMIT.
+	"github.com/KimMachineGun/automemlimit/memlimit": {"node/internal/memwatch"},
 }
 
 func TestLibrariesStayInTheirRooms(t *testing.T) {
@@ -66,7 +69,7 @@ func TestLibrariesStayInTheirRooms(t *testing.T) {
 }
 
 // cores decide: same input, same output. What they may not touch.
-var cores = []string{"workqueue/internal/placement", "internal/codec", "internal/command", "internal/machine", "internal/command/permit", "internal/forming", "consensus/internal/core/founding", "consensus/internal/core/voters", "consensus/internal/core/replica"}
+var cores = []string{"node/internal/sizing", "workqueue/internal/placement", "internal/codec", "internal/command", "internal/machine", "internal/command/permit", "internal/forming", "consensus/internal/core/founding", "consensus/internal/core/voters", "consensus/internal/core/replica"}
 
 var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "io/fs", "syscall"}
 

@@ -5,18 +5,9 @@ import (
 	"github.com/clatter-go/clatter/node"
 )
 
-const (
-	defaultMemoryLimit = 1 << 40
-	largeState         = 64 << 20 // below it, the lack of a memory limit is not worth a note
-)
-
 func (e *examination) checkCapacity() {
 	for _, l := range e.State.Limits {
 		e.checkDeadLimit(l)
-		if l.Name == node.LimitMemoryBytes && l.Max == defaultMemoryLimit && l.Used >= largeState {
-			e.report(Note, "memory_unlimited", "Set memory_bytes to what the smallest voter can spare; see 'clatter limits set --help'.",
-				"The state takes %d MiB on every voter and standby, and memory_bytes is not set, so it can outgrow their memory.", l.Used>>20)
-		}
 		refusesAt, when := l.Max, "when it is reached"
 		if l.Name == node.LimitMemoryBytes {
 			refusesAt, when = l.Max/4*3, "from three quarters of it"

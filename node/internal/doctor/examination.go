@@ -90,6 +90,9 @@ func (e *examination) diagnose() []Finding {
 	e.checkAPI()
 	e.checkBackups()
 	e.checkAttempts()
+	if e.State != nil { // even a stale one, because a lack of memory may be why there is no quorum
+		e.checkMemory()
+	}
 	if e.State != nil && !e.State.Stale {
 		e.checkCapacity()
 		e.checkMemorySetting()

@@ -116,7 +116,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		`warning schedule_overdue: Queue "mail"`:        queue(node.QueueReport{OverdueSchedules: 1}),
 		`note dead_tasks: Queue "mail" has 2 dead task`: queue(node.QueueReport{Dead: 2}),
 		"note memory_unlimited: The state takes 64 MiB": func(e *examination) {
-			e.State.Limits = []node.LimitUsage{{Name: node.LimitMemoryBytes, Max: defaultMemoryLimit, Used: largeState, Hard: true}}
+			e.State.Limits = []node.LimitUsage{{Name: node.LimitMemoryBytes, Max: 1 << 40, Used: 64 << 20, Hard: true}}
 		},
 		`warning lock_wait: d has held "cron" for 1h0m`: func(e *examination) {
 			old := []lock.Owner{{Node: "d", Since: e.now.Add(-time.Hour)}}

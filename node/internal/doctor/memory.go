@@ -51,3 +51,45 @@ func (e *examination) checkMemorySetting() {
 			inForce, strings.Join(nodes[want], ", "), sizing.Format(want))
 	}
 }
+
+// checkMemory compares the state and its limit with the memory of the replicas. Its advice is for the
+// smallest one, because memory_bytes must fit them all.
+func (e *examination) checkMemory() {
+	state, limit := e.memoryUsage()
+	var smallest, worst *nodeView
+	var problem sizing.Problem
+	var unknown []string
+	var noDir bool
+	for _, v := range e.replicaViews() {
+		noDir = noDir || v.Memory.NoDir
+		if v.Memory.Available() == 0 {
+			unknown = append(unknown, v.name)
+			continue
+		}
+		if smallest == nil || v.Memory.Capacity() < smallest.Memory.Capacity() {
+			smallest = v
+		}
+		if p := v.Memory.Check(state, limit); p > problem {
+			worst, problem = v, p
+		}
+	}
+	var caveat string
+	if len(unknown) > 0 {
+		caveat = " The memory of " + strings.Join(unknown, ", ") + " is unknown."
+	}
+	switch {
+	case problem.AtRisk():
+		if problem == sizing.LooseGoLimit { // it concerns only that process
+			smallest = worst
+		}
+		e.report(Warning, "memory_at_risk", smallest.Memory.Advice(state, limit), "On %s (%s), %s. The state takes %d MiB.%s",
+			smallest.name, smallest.Memory, problem, state>>20, caveat)
+	case limit == 0 && state >= sizing.LargeState:
+		p := sizing.Process{NoDir: noDir}
+		if smallest != nil {
+			p = smallest.Memory
+		}
+		e.report(Note, "memory_unlimited", p.Advice(state, limit),
+			"The state takes %d MiB on every voter and standby, and memory_bytes is not set, so it can outgrow their memory.%s", state>>20, caveat)
+	}
+}

@@ -81,12 +81,8 @@ func (s *Setter) compare(limit int64) {
 	if limit == s.Want {
 		return
 	}
-	inForce := "unset"
-	if limit != 0 {
-		inForce = sizing.Format(limit)
-	}
 	s.Log.Warn("the cluster's memory_bytes differs from this node's MemoryBytes, and stays as it is: run the command, or change the configuration",
-		"memory_bytes", inForce, "configured", sizing.Format(s.Want), "command", sizing.SetCommand(s.Want))
+		"memory_bytes", formatLimit(limit), "configured", sizing.Format(s.Want), "command", sizing.SetCommand(s.Want))
 }
 
 // failed logs an error that needs an operator, and returns the time until the next attempt.

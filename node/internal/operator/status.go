@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/node/internal/conffile"
+	"github.com/clatter-go/clatter/node/internal/sizing"
 )
 
 // MethodStatus is answered with a JSON object: node.Status under "raft", and the fields of
@@ -34,7 +35,8 @@ type Details struct {
 
 	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
 
-	MemoryBytes int64 `json:"memory_bytes,omitempty"` // of its node.Config
+	MemoryBytes int64          `json:"memory_bytes,omitempty"` // of its node.Config
+	Memory      sizing.Process `json:"memory,omitzero"`        // 0.5.0 and older leave both out
 
 	// LibraryVersion is the result of [LibraryVersion]. Builds below level 5 leave it out.
 	LibraryVersion string `json:"library_version,omitempty"`
