@@ -20,8 +20,10 @@ type Image struct {
 
 	// Number is optional. It gives each record a number that never changes and is never reused, and records that
 	// change together have close numbers. They are then saved side by side, which spares most cache misses in a large table.
+	// A view must write such a record only once in each pass, because the image forgets it in the last one.
 	Number func(RecordID) uint64
 	pages  map[uint64]*[pageRecords]SavedRecord
+	done   map[uint64]uint64 // a bit for each number that the last pass has written
 
 	// Splice is optional. It calls [Splice] with the encoding of a record and the values that it may share.
 	Splice func(id RecordID, encoded []byte) *Spliced
@@ -35,9 +37,9 @@ const (
 	maxArena    = 64 << 10
 )
 
-// Save keeps a record as it is now, unless it was saved already or is newer than the image.
+// Save keeps a record as it is now, unless it was saved already or the view has no use for it.
 func (im *Image) Save(id RecordID) {
-	if _, saved := im.saved(id); saved || im.Newer != nil && im.Newer(id) {
+	if _, saved := im.saved(id); saved || !im.needs(id) {
 		return
 	}
 	im.scratch = Writer(im.scratch.Buf[:0], im.Version)
@@ -66,6 +68,30 @@ func (im *Image) Save(id RecordID) {
 		im.pages[n/pageRecords] = page
 	}
 	page[n%pageRecords] = record
+}
+
+// needs reports whether the view has yet to write a record.
+func (im *Image) needs(id RecordID) bool {
+	if im.Newer != nil && im.Newer(id) {
+		return false
+	}
+	if im.done == nil {
+		return true
+	}
+	n := im.Number(id)
+	return im.done[n/64]&(1<<(n%64)) == 0
+}
+
+// forget frees a record that the last pass has written. A slow view would otherwise hold a whole backlog
+// that was worked off meanwhile.
+func (im *Image) forget(n uint64) {
+	if im.done == nil {
+		im.done = map[uint64]uint64{}
+	}
+	im.done[n/64] |= 1 << (n % 64)
+	if page := im.pages[n/pageRecords]; page != nil {
+		page[n%pageRecords] = SavedRecord{}
+	}
 }
 
 // keep returns a copy of b, which is not nil.
@@ -98,7 +124,11 @@ func (im *Image) Size() int { return len(im.Saved) + len(im.pages)*pageRecords }
 
 // Write writes a record as it was at the Freeze.
 func (im *Image) Write(k *Coder, key RecordID) (link any, ok bool) {
-	if old, saved := im.saved(key); saved {
+	old, saved := im.saved(key)
+	if im.Number != nil && k.View != nil && k.View.lastPass {
+		im.forget(im.Number(key))
+	}
+	if saved {
 		k.Buf = old.spliced.AppendTo(append(k.Buf, old.Bytes...))
 		return old.Link, old.OK
 	}

@@ -28,9 +28,10 @@ type View struct {
 	SliceRecords int // records after which the lock is released
 
 	// While encoding.
-	lock    Locker
-	emit    func([]byte) error
-	records int // visited since the lock was taken
+	lock     Locker
+	emit     func([]byte) error
+	records  int // visited since the lock was taken
+	lastPass bool
 }
 
 // table is a part of a snapshot that is encoded after Freeze has returned.
@@ -79,6 +80,7 @@ func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]by
 	k.Buf = k.Buf[:0]
 	k.Unlocked(func() { k.Err = begin(left) })
 
+	v.lastPass = true
 	v.emit = func(b []byte) error {
 		if left -= int64(len(b)); left < 0 {
 			return ErrViewChanged

@@ -88,6 +88,33 @@ func TestAViewSharesThePayloadsOfTasksThatChange(t *testing.T) {
 	requireSameSnapshot(t, want, encodeView(t, view, func() {}))
 }
 
+func TestAViewHoldsNoTaskThatItHasWritten(t *testing.T) {
+	c := newBulk(t, command.Bounds{})
+	before := liveHeap()
+	for range sharedValues {
+		c.submit(command.TaskSpec{Payload: randomValue(sharedBytes)})
+	}
+	cancel := func(from int) {
+		for i := range sharedValues / 2 {
+			c.do(c.other, command.OpCancelTask, &command.CancelTask{ID: command.TaskID(firstTask + from + i)})
+		}
+	}
+	view := c.m.Freeze()
+	cancel(0)
+	var written int
+	var heap uint64
+	require.NoError(t, view.Encode(codec.Unshared{}, func(int64) error { return nil }, func(b []byte) error {
+		written += len(b)
+		if written > sharedValues*sharedBytes && heap == 0 {
+			cancel(sharedValues / 2)
+			heap = liveHeap()
+		}
+		return nil
+	}))
+	require.NotZero(t, heap)
+	require.Less(t, heap, before+sharedValues*sharedBytes/4)
+}
+
 func TestVerifyingKeepsNoValues(t *testing.T) {
 	c := newBulk(t, command.Bounds{Events: 1})
 	for i := range sharedValues {
@@ -100,7 +127,8 @@ func TestVerifyingKeepsNoValues(t *testing.T) {
 	size, err := Verify(end, int64(len(state)))
 	require.NoError(t, err)
 	require.Equal(t, c.m.Size(), size)
-	require.InDelta(t, before, end.heap, sharedValues*sharedBytes/2)
+	require.NotZero(t, end.heap)
+	require.Less(t, end.heap, before+sharedValues*sharedBytes/2)
 	runtime.KeepAlive(state)
 }
 
