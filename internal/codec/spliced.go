@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// MinShared is the length from which a reference to a value is clearly smaller than a copy.
-const MinShared = 512
+// MinShared is the length from which sharing a value saves enough memory to be worth its allocations.
+const MinShared = 2000
 
 // Spliced is an encoding that refers to its large values instead of holding copies of them. It never changes.
 type Spliced struct {
 	rest   []byte // the encoding without the values
 	values []splice
+	few    [2]splice // the array of values, if they fit
 }
 
 type splice struct {
@@ -45,7 +46,9 @@ func Splice(encoded []byte, values ...[]byte) *Spliced {
 		rest = append(rest, encoded[:gap]...)
 		encoded = encoded[gap+len(s.value):]
 	}
-	return &Spliced{rest: append(rest, encoded...), values: append([]splice(nil), found...)}
+	s := &Spliced{rest: append(rest, encoded...)}
+	s.values = append(s.few[:0], found...)
+	return s
 }
 
 // Len returns the length of the encoding. A nil Spliced is empty.
