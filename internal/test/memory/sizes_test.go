@@ -1,0 +1,74 @@
+//go:build procedures && linux
+
+package memory
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	statefulSet = "examples/kubernetes/app.yaml"
+	deployment  = "examples/fleet/deployment.yaml"
+)
+
+// sizes are in MiB. A variable whose size is 0 is not set.
+type sizes struct{ container, goMemLimit, memoryBytes int }
+
+func (s sizes) env() (env []string) {
+	if s.goMemLimit > 0 {
+		env = append(env, fmt.Sprintf("GOMEMLIMIT=%dMiB", s.goMemLimit))
+	}
+	if s.memoryBytes > 0 {
+		env = append(env, fmt.Sprintf("CLATTER_MEMORY_BYTES=%dMiB", s.memoryBytes))
+	}
+	return env
+}
+
+// source returns a file of the repository.
+func source(t *testing.T, path string) string {
+	text, err := os.ReadFile(filepath.Join("../../..", path))
+	require.NoError(t, err)
+	return string(text)
+}
+
+// sizesOf reads a manifest for Kubernetes, Compose or systemd. It accepts only their binary units.
+func sizesOf(t *testing.T, manifest string) sizes {
+	text := regexp.MustCompile(`#.*`).ReplaceAllString(source(t, manifest), "")
+	find := func(key, unit string) int {
+		match := regexp.MustCompile(key + `(?:, value: "|: |=)(\d+)(` + unit + `)\b`).FindStringSubmatch(text)
+		require.NotNil(t, match, "%s does not set %s", manifest, key)
+		n, err := strconv.Atoi(match[1])
+		require.NoError(t, err)
+		if strings.ContainsAny(match[2], "Gg") {
+			return n << 10
+		}
+		return n
+	}
+	s := sizes{goMemLimit: find("GOMEMLIMIT", "[MG]iB"), memoryBytes: find("CLATTER_MEMORY_BYTES", "[MG]iB")}
+	if strings.Contains(text, "apiVersion:") {
+		s.container = find(`limits: \{memory`, "[MG]i")
+	} else {
+		s.container = find("(?:mem_limit|MemoryMax)", "[MGmg]")
+	}
+	return s
+}
+
+// The rule is that of "How to size a node" in docs/limits.md.
+func TestTheExamplesFollowTheSizingRule(t *testing.T) {
+	for manifest, extraCopies := range map[string]int{statefulSet: 0, deployment: 2} {
+		s := sizesOf(t, manifest)
+		require.GreaterOrEqual(t, s.goMemLimit, s.memoryBytes*3/2+128+extraCopies*s.memoryBytes, manifest)
+		require.GreaterOrEqual(t, s.container, s.goMemLimit*5/4+64, manifest)
+	}
+	for _, manifest := range []string{"examples/fleet/compose.yaml", "examples/fleet/fleet.service"} {
+		require.Equal(t, sizesOf(t, deployment), sizesOf(t, manifest), manifest)
+	}
+}
