@@ -74,7 +74,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 func (v *Voter) carryOut(m *raftpb.Message) ([]command.Outcome, []*raftpb.Message, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	outs, responses, err := v.loop.rep.ApplyEntries(m)
+	outs, responses, err := v.loop.rep.ApplyEntries(m, v.owners.unread)
 	// Before the machine is free again: who subscribes reads it first, and would miss an event
 	// that came between that and its place in the hub.
 	for i := range outs {

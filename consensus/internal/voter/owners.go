@@ -53,6 +53,13 @@ func (o *owners) of(id command.SessionID) protocol.Sink {
 	return o.sinks[id]
 }
 
+// unread reports whether e assigns tasks to a session that does not listen here. Such an event has a copy of
+// each payload although its entry is small, so a replica that catches up on many attempts must not keep them all.
+// A session that starts to listen later asks for its claims anyway.
+func (o *owners) unread(e command.Event) bool {
+	return e.Kind == command.EventAssigned && o.of(e.Session) == nil
+}
+
 // resync has the sessions of a sink ask again about their waits and claims.
 func (o *owners) resync(s protocol.Sink) {
 	var ids []command.SessionID

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -20,7 +21,9 @@ import (
 // Changes of the group are judged and applied to the machine here, and to raft when
 // Step takes the response, before raft learns that they are applied. What is refused
 // changes neither. A snapshot of the machine belongs to [Replica.Configuration].
-func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []command.Outcome, resp []*raftpb.Message, err error) {
+//
+// Events for which unread returns true are dropped after each entry, so that they do not add up. unread may be nil.
+func (r *Replica) ApplyEntries(m *raftpb.Message, unread func(command.Event) bool) (outs []command.Outcome, resp []*raftpb.Message, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			resp, err = nil, r.fatal("apply entries", machine.NewPanicError("the work between entries", p))
@@ -39,6 +42,9 @@ func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []command.Outcome, resp 
 		}
 		if err != nil {
 			return outs, nil, r.fatal(fmt.Sprintf("apply entry %d", e.GetIndex()), err)
+		}
+		if unread != nil {
+			out.Events = slices.DeleteFunc(out.Events, unread)
 		}
 		if len(out.Answers) > 0 || len(out.Events) > 0 {
 			outs = append(outs, out)

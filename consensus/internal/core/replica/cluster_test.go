@@ -174,7 +174,7 @@ func (n *node) apply() (send []*raftpb.Message) {
 			send = append(send, n.own(n.swap(m))...)
 			continue
 		}
-		outs, resp, err := n.ApplyEntries(m)
+		outs, resp, err := n.ApplyEntries(m, nil)
 		require.NoError(t, err)
 		if _, timed := t.(*testing.B); !timed {
 			require.NoError(t, n.m.Check())

@@ -218,7 +218,7 @@ func TestAnEntryThatBreaksTheLogEndsTheReplica(t *testing.T) {
 	c := newCluster(t, 3)
 	n := c.elect(1)
 	m := &raftpb.Message{Entries: []*raftpb.Entry{{Index: new(uint64(9)), Term: new(uint64(9)), Data: []byte("garbage")}}}
-	outs, resp, err := n.ApplyEntries(m)
+	outs, resp, err := n.ApplyEntries(m, nil)
 	var fatal *FatalError
 	require.ErrorAs(t, err, &fatal)
 	require.Empty(t, outs)

@@ -386,7 +386,7 @@ func (n *node) apply() {
 func (n *node) carryOut(m *raftpb.Message) {
 	m = n.w.cfg.mutant.alter(n, m)
 	n.w.cfg.mutant.again(n, m.GetEntries())
-	outs, resp, err := n.rep.ApplyEntries(n.w.cfg.mutant.condone(n, m))
+	outs, resp, err := n.rep.ApplyEntries(n.w.cfg.mutant.condone(n, m), nil)
 	if err != nil {
 		n.dead(err)
 		return
