@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -28,6 +29,9 @@ func startNode(ctx context.Context, l layout, nonVoter bool) (*node.Node, error)
 	}
 	if l.Number < members {
 		cfg.Listen, cfg.Expect = l.Peers[l.Number], members
+	}
+	if l.Backups {
+		cfg.Backups = node.BackupConfig{Store: backup.Dir(l.Dir), Interval: time.Hour}
 	}
 	return node.Start(ctx, cfg)
 }

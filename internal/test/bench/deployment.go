@@ -21,6 +21,9 @@ type layout struct {
 	Failover bool     // the leader will be killed
 	API      bool     // the member serves gRPC
 	Remote   bool     // the process is a gRPC client of member Number
+
+	GoMemLimit string // GOMEMLIMIT of the process; "" inherits it
+	Backups    bool   // clatter has a backup store
 }
 
 func newLayout(peer, dir string) (layout, error) {
@@ -43,6 +46,9 @@ func (ps *processes) launchApp(ctx context.Context, l layout) (*appProcess, erro
 	cmd, err := childCommand(ctx, roleApp, l)
 	if err != nil {
 		return nil, err
+	}
+	if l.GoMemLimit != "" {
+		cmd.Env = append(cmd.Env, "GOMEMLIMIT="+l.GoMemLimit)
 	}
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -105,6 +111,7 @@ func (b *bench) deploy(ctx context.Context, options layout) (*deployment, error)
 		return nil, err
 	}
 	b.cluster, d.layout.Failover, d.layout.API = d, options.Failover, options.API
+	d.layout.GoMemLimit, d.layout.Backups = options.GoMemLimit, options.Backups
 	if b.peer.serve != nil {
 		if err := b.peer.serve(ctx, d.layout, &d.processes); err != nil {
 			return nil, err

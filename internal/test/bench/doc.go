@@ -6,7 +6,8 @@
 //	go -C internal/test/bench run . -rounds 0 -binaries DIR            only compile
 //	go -C internal/test/bench run . -publish                           measure and rewrite the pages
 //	go -C internal/test/bench run . -publish -resume                   measure only what failed or is missing
-//	go -C internal/test/bench run . -redraw                            rewrite the pages from results.json
+//	go -C internal/test/bench run . -publish -rows memory              measure and rewrite only the table of peak memory
+//	go -C internal/test/bench run . -redraw                            rewrite the pages from the saved results
 //
 // It is a module of its own, which is not published, so that users do not depend on the peers.
 //
@@ -36,6 +37,9 @@
 //
 // For the longest lock call, each process has one more caller, which takes and releases a lock of its own
 // every 5 ms. Nine callers fill the state, with 100 keys or tasks in each call.
+//
+// The memory rows run only on request, and are saved in memory.json. In them the job itself writes, as a client,
+// so that the callers' memory counts for neither system. docs/benchmarks.md says what is measured.
 //
 // # How the systems differ
 //

@@ -46,9 +46,9 @@ func run(ctx context.Context) error {
 	rounds := flag.Int("rounds", 5, "rounds, of which the tables show medians; 0 only compiles")
 	binaries := flag.String("binaries", "", "keep the suites' binaries in this `directory`, so that a later run need not link them")
 	list := flag.Bool("list", false, "print the rows and peers, and exit")
-	publishing := flag.Bool("publish", false, "save the results in "+resultsFile+", and rewrite the pages and the chart")
+	publishing := flag.Bool("publish", false, "save the results in "+resultsFile+", or those of -rows memory in "+memoryFile+", and rewrite the pages and the chart")
 	resume := flag.Bool("resume", false, "with -publish: keep the saved results, and measure only what failed or is missing")
-	redraw := flag.Bool("redraw", false, "rewrite the pages and the chart from "+resultsFile+", and exit")
+	redraw := flag.Bool("redraw", false, "rewrite the pages and the chart from the saved results, and exit")
 	flag.DurationVar(&s.Time, "time", 2500*time.Millisecond, "length of one measurement under load; \"page\" gives two fifths of it to the rows outside the README and the chart")
 	flag.IntVar(&s.Kills, "kills", 1, "leaders to kill in each round of the failover row")
 	flag.StringVar(&s.Profile, "cpuprofile", "", "write a CPU profile of each row to files with this `prefix`")
@@ -64,11 +64,7 @@ func run(ctx context.Context) error {
 		printCatalog()
 		return nil
 	case *redraw:
-		rec, err := loadRecord()
-		if err != nil {
-			return err
-		}
-		return publish(root, rec)
+		return errors.Join(republish(resultsFile), republish(memoryFile))
 	}
 	// The processes that use these paths have other working directories.
 	for _, path := range []*string{binaries, &s.Profile} {
@@ -89,7 +85,7 @@ func run(ctx context.Context) error {
 	}
 	rec, save := new(record), func() error { return nil }
 	if *publishing {
-		if rec, err = openRecord(ctx, s, *resume); err != nil {
+		if rec, err = openRecord(ctx, p.file(), s, *resume); err != nil {
 			return err
 		}
 		if _, err := render(root, rec); err != nil { // before the time is spent
@@ -98,7 +94,7 @@ func run(ctx context.Context) error {
 		save = func() error { return errors.Join(rec.save(), publish(root, rec)) }
 	}
 	err = measure(ctx, p, s, *rounds, *binaries, rec, save)
-	for _, table := range []string{rec.peerTable(p.rows, p.peers), rec.suiteTable(p.rows), rec.ownTable(p.rows)} {
+	for _, table := range []string{rec.peerTable(p.rows, p.peers), rec.suiteTable(p.rows), rec.ownTable(p.rows), rec.memoryTable(p.rows)} {
 		if table != "" {
 			fmt.Print("\n", table)
 		}

@@ -58,6 +58,15 @@ of the 300 nodes, of the 1,000 queues and of the million tasks are processes of 
 `
 }
 
+// describeMemory is describe for a run of the memory rows.
+func (rec *record) describeMemory() string {
+	method := "Each figure was measured once"
+	if rounds, _ := rec.effort(func(r row) bool { return r.memory }); rounds > 1 {
+		method = fmt.Sprintf("These are the medians and ranges of %d rounds", rounds)
+	}
+	return fmt.Sprintf("%s, at commit `%s` on %s.\n", method, rec.Commit, rec.Machine) + rec.failures()
+}
+
 // shortenedPeers names the peers that had fewer rounds than clatter.
 func (rec *record) shortenedPeers() string {
 	rounds := map[string]int{}

@@ -31,10 +31,12 @@ type peer struct {
 	join func(ctx context.Context, l layout) (member, error)
 	// dial replaces join in a process that uses the system's gRPC API.
 	dial func(ctx context.Context, l layout) (member, error)
+	// produce connects the job itself to the system, for the memory rows.
+	produce func(ctx context.Context, d *deployment) (producer, error)
 }
 
 var peers = []peer{
-	{name: ours, about: "3 embedded nodes, QUIC with TLS", join: joinClatter, dial: dialClatter},
+	{name: ours, about: "3 embedded nodes, QUIC with TLS", join: joinClatter, dial: dialClatter, produce: produceClatter},
 	{
 		name: "etcd", module: "go.etcd.io/etcd/server/v3", about: "3 embedded members, plain TCP", join: joinEtcd, dial: dialEtcd,
 		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover", "takeover", "pause"},
@@ -66,8 +68,8 @@ var peers = []peer{
 	},
 	{
 		name: "asynq", module: "github.com/hibiken/asynq", needs: []program{redisServer},
-		about: "1 Redis server without a replica, appendfsync always, plain TCP", serve: serveAsynq, join: joinAsynq,
-		groups: []string{"durable"},
+		about: "1 Redis server without a replica, appendfsync always, plain TCP", serve: serveAsynq, join: joinAsynq, produce: produceAsynq,
+		groups: []string{"durable", "memory"},
 	},
 }
 

@@ -75,6 +75,14 @@ func (p *plan) selectPeers(names []string) error {
 	return nil
 }
 
+// file returns the file in which -publish saves the results.
+func (p *plan) file() string {
+	if slices.ContainsFunc(p.rows, func(r row) bool { return !r.memory }) {
+		return resultsFile
+	}
+	return memoryFile
+}
+
 // includes reports whether a system takes part in a row.
 func (r row) includes(s peer) bool {
 	group, _, _ := strings.Cut(r.name, "/")

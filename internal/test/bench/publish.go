@@ -18,8 +18,22 @@ func publish(repository string, rec *record) error {
 	return err
 }
 
+// republish is publish for saved results.
+func republish(file string) error {
+	rec, err := loadRecord(file)
+	if err != nil {
+		return err
+	}
+	return publish(root, rec)
+}
+
 // render returns the new content of each file.
 func render(repository string, rec *record) (map[string]string, error) {
+	if rec.file == memoryFile {
+		return spliceAll(repository, map[string]string{}, map[string]map[string]string{
+			"docs/benchmarks.md": {"memory": rec.memoryTable(rows) + "\n" + rec.describeMemory()},
+		})
+	}
 	page, err := newPlan("page", "all")
 	if err != nil {
 		return nil, err
@@ -31,7 +45,7 @@ func render(repository string, rec *record) (map[string]string, error) {
 	isTask := func(r row) bool { return r.name == "durable" }
 	tasks := rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), func(r row) bool { return !isTask(r) }), page.peers)
 	files := map[string]string{filepath.Join(repository, "docs/benchmarks.svg"): rec.chart()}
-	for name, sections := range map[string]map[string]string{
+	return spliceAll(repository, files, map[string]map[string]string{
 		"README.md": {"headline": rec.peerTable(headline.rows, headline.peers) + "\n" + rec.headlineMethod()},
 		"docs/benchmarks.md": {
 			"run":    rec.describe(),
@@ -39,7 +53,12 @@ func render(repository string, rec *record) (map[string]string, error) {
 			"suites": strings.TrimPrefix(tasks+"\n"+rec.suiteTable(page.rows), "\n"),
 			"own":    rec.ownTable(page.rows),
 		},
-	} {
+	})
+}
+
+// spliceAll adds each page to files, with the new content of its sections.
+func spliceAll(repository string, files map[string]string, pages map[string]map[string]string) (map[string]string, error) {
+	for name, sections := range pages {
 		path := filepath.Join(repository, name)
 		data, err := os.ReadFile(path)
 		if err != nil {

@@ -7,17 +7,19 @@ import (
 )
 
 func TestPagesShowTheSavedResults(t *testing.T) {
-	rec, err := loadRecord()
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, err := render(root, rec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, want := range files {
-		if got, err := os.ReadFile(path); err != nil || string(got) != want {
-			t.Errorf("%s differs from %s (%v): run this program with -redraw", path, resultsFile, err)
+	for _, file := range []string{resultsFile, memoryFile} {
+		rec, err := loadRecord(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, err := render(root, rec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for path, want := range files {
+			if got, err := os.ReadFile(path); err != nil || string(got) != want {
+				t.Errorf("%s differs from %s (%v): run this program with -redraw", path, file, err)
+			}
 		}
 	}
 }

@@ -13,7 +13,11 @@ import (
 	"time"
 )
 
-const resultsFile = "results.json"
+// The memory rows have a file of their own, so that they can be published without measuring the others again.
+const (
+	resultsFile = "results.json"
+	memoryFile  = "memory.json"
+)
 
 // record is the raw results of a run.
 type record struct {
@@ -22,6 +26,8 @@ type record struct {
 	Processes       bool              `json:",omitempty"` // the members of the systems that are compared were processes of their own
 	Versions        map[string]string // of the peers
 	Outcomes        []outcome
+
+	file string // in which it is saved
 }
 
 // outcome is one round of one row on one system. A row that failed keeps the results that it had by then.
@@ -42,18 +48,18 @@ type result struct {
 }
 
 // openRecord returns an empty record, or with resume the saved one.
-func openRecord(ctx context.Context, s settings, resume bool) (*record, error) {
+func openRecord(ctx context.Context, file string, s settings, resume bool) (*record, error) {
 	commit, err := command(ctx, "git", "rev-parse", "--short", "HEAD").Output()
 	if err != nil {
 		return nil, fmt.Errorf("find the commit with git: %w", err)
 	}
-	now := &record{Commit: strings.TrimSpace(string(commit)), Machine: describeMachine(), Time: s.Time, Processes: true, Versions: peerVersions(ctx)}
+	now := &record{file: file, Commit: strings.TrimSpace(string(commit)), Machine: describeMachine(), Time: s.Time, Processes: true, Versions: peerVersions(ctx)}
 	if !resume {
 		return now, nil
 	}
-	saved, err := loadRecord()
+	saved, err := loadRecord(file)
 	if err == nil && (saved.Commit != now.Commit || saved.Machine != now.Machine || saved.Time != now.Time || !saved.Processes) {
-		err = fmt.Errorf("%s is another run, of commit %s with -time %v on %s: omit -resume to replace it", resultsFile, saved.Commit, saved.Time, saved.Machine)
+		err = fmt.Errorf("%s is another run, of commit %s with -time %v on %s: omit -resume to replace it", file, saved.Commit, saved.Time, saved.Machine)
 	}
 	return saved, err
 }
@@ -90,14 +96,14 @@ func peerVersions(ctx context.Context) map[string]string {
 	return versions
 }
 
-func loadRecord() (*record, error) {
-	rec := new(record)
-	data, err := os.ReadFile(resultsFile)
+func loadRecord(file string) (*record, error) {
+	rec := &record{file: file}
+	data, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(data, rec)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", resultsFile, err)
+		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	return rec, nil
 }
@@ -108,7 +114,7 @@ func (rec *record) save() error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(resultsFile, strings.ReplaceAll(string(data), `{"Row":`, "\n"+`{"Row":`)+"\n")
+	return replaceFile(rec.file, strings.ReplaceAll(string(data), `{"Row":`, "\n"+`{"Row":`)+"\n")
 }
 
 func (rec *record) index(row, peer string, round int) int {

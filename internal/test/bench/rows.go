@@ -20,8 +20,9 @@ type row struct {
 	headline    bool        // is in the README, and always gets the full time and all rounds
 	peersAs     string      // the row in which the peers do the same work, so that they need not repeat it
 	own         bool        // has no peers, and is in a table of its own
+	memory      bool        // is in the table of peak memory, which has a run and a file of its own
 	once        bool        // runs only in one round; not for shared rows
-	extra       bool        // is not in docs/benchmarks.md, and runs only on request
+	extra       bool        // is not in the main run of docs/benchmarks.md, and runs only on request
 }
 
 const chartRows = "lock/64,handover,write/256,read/64,failover,durable"
@@ -65,4 +66,7 @@ var rows = []row{
 	{name: "cluster/300", title: "300 nodes that start together", alone: largeCluster(300), own: true, once: true},
 	{name: "keys", title: "A million keys", suite: millionKeysSuite, own: true, once: true},
 	{name: "purge", title: "A directory after 300 MiB of tasks are purged", suite: purgeSuite, own: true, once: true},
+	{name: "memory/keys", title: "100 keys are overwritten, 50,000 times in all", alone: peakMemory(layout{}, overwriteKeys), memory: true, extra: true},
+	{name: "memory/backup", title: "A backlog of 200 MB is backed up, `GOMEMLIMIT=300MiB`", alone: peakMemory(layout{GoMemLimit: "300MiB", Backups: true}, backUpBacklog), memory: true, extra: true},
+	{name: "memory/drain", title: "A backlog of 336 MB drains, `GOMEMLIMIT=410MiB`", alone: peakMemory(layout{GoMemLimit: "410MiB"}, drainBacklog), memory: true, extra: true},
 }

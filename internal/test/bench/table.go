@@ -19,7 +19,7 @@ const (
 // peerTable has a column for each system that has a result in one of the rows.
 func (rec *record) peerTable(rows []row, systems []peer) string {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
-		return r.own || r.suite != nil || len(rec.series(r.name, ours, "").rounds) == 0
+		return r.own || r.memory || r.suite != nil || len(rec.series(r.name, ours, "").rounds) == 0
 	})
 	header, lines := []string{"Workload"}, make([][]string, len(rows))
 	for i, r := range rows {
@@ -90,6 +90,30 @@ func (rec *record) ownTable(rows []row) string {
 		}
 	}
 	return markdown([]string{"Workload", "Result"}, lines)
+}
+
+// memoryTable has the peaks of clatter and asynq's Redis, each with its range over the rounds.
+func (rec *record) memoryTable(rows []row) string {
+	var lines [][]string
+	for _, r := range rows {
+		if !r.memory {
+			continue
+		}
+		line := []string{r.title}
+		for _, system := range []string{ours, "asynq"} {
+			peak := rec.series(r.name, system, "")
+			cell := peak.String()
+			if len(peak.rounds) > 1 {
+				least, _, most := peak.spread()
+				cell += fmt.Sprintf(" (%s–%s)", rounded(least, 3), rounded(most, 3))
+			}
+			line = append(line, cell)
+		}
+		lines = append(lines, line)
+	}
+	redis := strings.TrimSpace("Redis " + rec.Versions["redis"])
+	asynq := strings.TrimSpace("asynq " + rec.Versions["asynq"])
+	return markdown([]string{"Workload", "clatter's largest voter", redis + " with " + asynq}, lines)
 }
 
 func markdown(header []string, lines [][]string) string {
