@@ -169,6 +169,9 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	}
 	if err == nil {
 		err = a.verify(ctx, b)
+		if errors.Is(err, spool.ErrUnreadable) { // the store has the backup, and the disk's failure is logged
+			err = nil
+		}
 	}
 	if err != nil {
 		a.cfg.Logger.Error("backups: the final backup failed", "newest_backup", a.known().newest.name, "err", display.Error(err))

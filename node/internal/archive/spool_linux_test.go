@@ -54,6 +54,14 @@ func (r *largeReplica) Copy(ctx context.Context, to backupfile.Target) error {
 	return backupfile.InMemory(r.written.Add(1), 0, r.state)(ctx, to)
 }
 
+func (r *largeReplica) start(f *fleet, store backup.Store, dir string) *archive.Archiver {
+	return archive.Start(archive.Config{
+		Store: store, Interval: time.Minute, Keep: backup.Retention{Last: 3}, Cluster: "shop", Node: "n0", Durable: true, SpoolDir: dir,
+		Keys: [][]byte{make([]byte, 32)}, Secrets: func() [][]byte { return [][]byte{[]byte("secret")} },
+		Replica: r, Logger: slog.New(slog.NewTextHandler(f.log, nil)),
+	})
+}
+
 // pausingStore waits before and after the upload of a backup.
 type pausingStore struct {
 	*memStore
@@ -116,11 +124,7 @@ func TestALargeBackupWaitsInAFileWithoutAName(t *testing.T) {
 			inBubble(t, func(f *fleet) {
 				store := &pausingStore{memStore: f.store}
 				store.refuse.Store(c.refuse)
-				a := archive.Start(archive.Config{
-					Store: store, Interval: time.Minute, Keep: backup.Retention{Last: 3}, Cluster: "shop", Node: "n0", Durable: true, SpoolDir: dir,
-					Keys: [][]byte{make([]byte, 32)}, Secrets: func() [][]byte { return [][]byte{[]byte("secret")} },
-					Replica: replica, Logger: slog.New(slog.NewTextHandler(f.log, nil)),
-				})
+				a := replica.start(f, store, dir)
 				defer a.Close()
 				time.Sleep(200*time.Millisecond + c.after)
 				open := openIn(dir)
@@ -139,6 +143,30 @@ func TestALargeBackupWaitsInAFileWithoutAName(t *testing.T) {
 				require.Equal(f, status.Newest, status.Verified)
 				require.NotContains(f, f.log.String(), "cannot decode")
 				require.Empty(f, openIn(dir))
+			})
+		})
+	}
+}
+
+func TestAFinalBackupSucceedsIfItsTemporaryFileFails(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	for _, after := range []time.Duration{200 * time.Millisecond, 600 * time.Millisecond} {
+		t.Run(after.String(), func(t *testing.T) {
+			dir, replica := spoolDir(t), newLargeReplica(t)
+			inBubble(t, func(f *fleet) {
+				a := replica.start(f, &pausingStore{memStore: f.store}, dir)
+				a.Close()
+				left := make(chan error, 1)
+				go func() { left <- a.Leave(f.within(25*time.Second), true) }()
+				time.Sleep(after)
+				for _, path := range openIn(dir) {
+					require.NoError(f, os.Truncate(path, 0))
+				}
+				require.NoError(f, <-left)
+				a.Close()
+				require.Contains(f, f.log.String(), "check its disk")
+				require.Contains(f, f.store.backups(), a.Status().Newest)
 			})
 		})
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
@@ -70,20 +69,14 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 	return fmt.Errorf("%w (%s): %w; keep the nodes running and keep all backups, and report this bug in clatter", errUndecodable, a.folder.path(b.name), err)
 }
 
-// check decodes data, and returns the estimated memory of its state. A read from a disk that hangs cannot be
-// interrupted, so it is abandoned like a call of the store when ctx ends.
+// check decodes data, and returns the estimated memory of its state.
 func (a *Archiver) check(ctx context.Context, data *spool.File) (int64, error) {
-	var memory atomic.Int64
-	err := a.folder.attempt(ctx, func(ctx context.Context) error {
-		plain, err := Decrypt(contextReader{ctx, data.Drain()}, a.cfg.Keys)
-		if err != nil {
-			return err
-		}
-		head, n, err := backupfile.Verify(plain)
-		memory.Store(n)
-		return a.unusable(head, err)
-	})
-	return memory.Load(), err
+	plain, err := Decrypt(contextReader{ctx, data.Drain()}, a.cfg.Keys)
+	if err != nil {
+		return 0, err
+	}
+	head, memory, err := backupfile.Verify(plain)
+	return memory, a.unusable(head, err)
 }
 
 // contextReader fails once its context has ended.

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	smallFile  = 8 << 20                // bytes that are not worth a temporary file
-	logReserve = 256 << 20              // bytes by which the log may grow between two snapshots of a small state
-	spacePoll  = 100 * time.Millisecond // between two looks at the free space
-	closeWait  = time.Second            // for a disk that may hang
+	smallFile   = 8 << 20                // bytes that are not worth a temporary file
+	logReserve  = 256 << 20              // bytes by which the log may grow between two snapshots of a small state
+	spacePoll   = 100 * time.Millisecond // between two looks at the free space
+	closeWait   = time.Second            // for a disk that may hang
+	distrustFor = time.Hour              // after a failed read; the host may only have been busy
 
 	// Freeing a large file at once can hold up every sync on its file system, those of the log included.
 	freeStep  = 4 << 20
@@ -37,11 +38,11 @@ type tempFile interface {
 
 // Dir lends the space of a data directory to one [File] at a time. A nil Dir lends none.
 type Dir struct {
-	create     func() (tempFile, error)
-	logger     *slog.Logger
-	warnings   throttle.Log
-	inUse      chan struct{} // a disk that hangs blocks only the goroutine that holds this
-	unreliable atomic.Bool   // a read has failed
+	create   func() (tempFile, error)
+	logger   *slog.Logger
+	warnings throttle.Log
+	inUse    chan struct{}             // a disk that hangs blocks only the goroutine that holds this
+	failedAt atomic.Pointer[time.Time] // when a read has last failed
 }
 
 // NewDir returns nil if path is empty.
@@ -57,7 +58,7 @@ func NewDir(path string, logger *slog.Logger) *Dir {
 // It leaves enough space for the next snapshot of that state and for the log up to it. If the free space
 // falls below that, for whatever reason, it takes f back into memory.
 func (d *Dir) Offload(f *File, stateBytes int64) {
-	if d == nil || stateBytes <= smallFile || d.unreliable.Load() {
+	if d == nil || stateBytes <= smallFile || d.distrusted() {
 		return
 	}
 	go func() {
@@ -68,7 +69,7 @@ func (d *Dir) Offload(f *File, stateBytes int64) {
 		}
 		defer func() { <-d.inUse }()
 		err := d.hold(f, 2*stateBytes+logReserve)
-		if err != nil && !errors.Is(err, errors.ErrUnsupported) && d.warnings.Allow("", time.Hour) {
+		if err != nil && !errors.Is(err, errors.ErrUnsupported) && d.warnings.Allow("write", time.Hour) {
 			d.logger.Warn("backups: the data directory cannot take a temporary file, so the backup is held in memory", "err", display.Error(err))
 		}
 	}()
@@ -109,9 +110,15 @@ func (d *Dir) hold(f *File, reserve int64) error {
 	return err
 }
 
+func (d *Dir) distrusted() bool {
+	at := d.failedAt.Load()
+	return at != nil && time.Since(*at) < distrustFor
+}
+
 func (d *Dir) distrust(err error) {
-	if !d.unreliable.Swap(true) {
-		d.logger.Error("backups: a temporary file in the data directory cannot be read, so backups are held in memory until this node restarts; check its disk",
+	d.failedAt.Store(new(time.Now()))
+	if d.warnings.Allow("read", distrustFor) {
+		d.logger.Error("backups: a temporary file in the data directory cannot be read, so backups are held in memory for an hour; check its disk",
 			"err", display.Error(err))
 	}
 }

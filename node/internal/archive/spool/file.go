@@ -15,22 +15,28 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 const (
 	blockBytes   = 256 << 10
 	allBlocks    = math.MaxInt
 	cachedBlocks = 8 // a store may read several parts at once, each in small pieces
+	readTimeout  = 2 * time.Second
 )
 
-// ErrUnreadable says that the disk has not returned what was written to it. Later files stay in memory.
+// ErrUnreadable says that the disk has not returned in time what was written to it. The next files stay in memory.
 var ErrUnreadable = errors.New("the temporary file in the data directory cannot be read")
+
+var errHung = fmt.Errorf("no answer within %v", readTimeout)
 
 // File is written by one goroutine, and can then be read by many.
 type File struct {
 	sum    hash.Hash
 	grown  chan struct{} // a block has become full
 	closed chan struct{}
+	hung   atomic.Bool // a read of the disk was abandoned
 
 	// These are set before the first block moves.
 	disk   io.ReaderAt // has the blocks without data
@@ -92,7 +98,7 @@ func (f *File) Size() int64 {
 // Sum returns the SHA-256 of the bytes as they were written.
 func (f *File) Sum() []byte { return f.sum.Sum(nil) }
 
-// ReadAt may wait for the disk. It returns the bytes that were written, or an error.
+// ReadAt returns the bytes that were written, or an error.
 func (f *File) ReadAt(p []byte, offset int64) (n int, err error) {
 	for size := f.Size(); n < len(p); {
 		at := offset + int64(n)
@@ -114,8 +120,7 @@ func (f *File) read(i int) ([]byte, error) {
 	if err != nil || b.data != nil {
 		return b.data, err
 	}
-	data := make([]byte, blockBytes)
-	_, err = f.disk.ReadAt(data, int64(i)*blockBytes)
+	data, err := f.readDisk(i)
 	if err == nil && crc32.ChecksumIEEE(data) != b.crc {
 		err = errors.New("checksum mismatch")
 	}
@@ -134,6 +139,25 @@ func (f *File) read(i int) ([]byte, error) {
 	}
 	f.cache = append(f.cache, cached{i, data})
 	return data, nil
+}
+
+// readDisk gives up on a disk that hangs. A system call cannot be interrupted, so it is abandoned.
+func (f *File) readDisk(i int) ([]byte, error) {
+	if f.hung.Load() {
+		return nil, errHung
+	}
+	data, done := make([]byte, blockBytes), make(chan error, 1)
+	go func() {
+		_, err := f.disk.ReadAt(data, int64(i)*blockBytes)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return data, err
+	case <-time.After(readTimeout):
+		f.hung.Store(true)
+		return nil, errHung
+	}
 }
 
 // lookUp returns a block, with its data if that is in memory.

@@ -184,7 +184,7 @@ func TestAFileGivesItsSpaceBackWhenTheDiskFillsDuringARead(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(resume) })
 		requireContent(t, want, f)
 		require.Zero(t, disk.used())
-		require.False(t, dir.unreliable.Load())
+		require.False(t, dir.distrusted())
 	})
 }
 
@@ -202,11 +202,16 @@ func TestADiskThatHangsHoldsUpNoFile(t *testing.T) {
 	})
 }
 
-func TestADiskThatLosesBytesIsReportedAndNotUsedAgain(t *testing.T) {
+func TestADiskThatFailsAReadIsReportedAndNotUsedForAWhile(t *testing.T) {
 	for name, damage := range map[string]func(*fakeDisk){
 		"flipped bit": func(d *fakeDisk) { d.data[blockBytes+1] ^= 1 },
 		"read error":  func(d *fakeDisk) { d.readErr = syscall.EIO },
 		"truncated":   func(d *fakeDisk) { d.readErr = io.EOF },
+		"hung": func(d *fakeDisk) {
+			resume := make(chan struct{})
+			d.beforeReads = resume
+			time.AfterFunc(time.Minute, func() { close(resume) })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onDisk(t, func(t *testing.T, disk *fakeDisk, dir *Dir) {
@@ -219,9 +224,12 @@ func TestADiskThatLosesBytesIsReportedAndNotUsedAgain(t *testing.T) {
 				f.Close()
 
 				f, want := write(t, dir)
-				defer f.Close()
 				require.Zero(t, disk.used())
 				requireContent(t, want, f)
+				f.Close()
+
+				time.Sleep(distrustFor)
+				require.False(t, dir.distrusted())
 			})
 		})
 	}
