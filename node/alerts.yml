@@ -178,7 +178,7 @@ groups:
             {{- range printf "min(last_over_time(clatter_memory_advised_gomemlimit_bytes{job=%q}[5m]))" $labels.job | query }}
             and GOMEMLIMIT to {{ .Value | printf "%.0f" }}{{ end }}.
             {{- else }}Add memory, because not even the lowest memory_bytes fits.{{ end }}
-            'clatter doctor' names the node and the sizes.
+            Run 'clatter doctor' first, because a backlog may have to drain before it fits that limit.
 
       - alert: ClatterWallClockWrong
         expr: |

@@ -44,11 +44,7 @@ func (n *Node) setMemoryIfUnset(ctx context.Context, limit int64) (had int64, er
 	if had, err = n.memoryLimit(ctx); had != 0 || err != nil {
 		return had, err
 	}
-	if err := n.Admin().SetLimit(ctx, LimitMemoryBytes, limit); err != nil {
-		return 0, err
-	}
-	_, err = n.memoryLimit(ctx) // waits for this replica to apply it
-	return 0, err
+	return 0, n.Admin().SetLimit(ctx, LimitMemoryBytes, limit)
 }
 
 // memoryLimit returns memory_bytes by a linearizable read, or 0 if it is unset.

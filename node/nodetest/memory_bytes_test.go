@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -166,6 +168,13 @@ func TestMemoryBytesBelowTheStateKeepsItsDataAndLocks(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrOverloaded)
 		_, err = n.Mutex("m").Lock(ctx)
 		require.NoError(t, err)
-		require.NoError(t, n.Admin().SetLimit(ctx, node.LimitMemoryBytes, 1<<30))
+
+		advised := regexp.MustCompile(`already fills it.*limits set memory_bytes (\d+)MiB`).FindStringSubmatch(log.String())
+		require.NotNil(t, advised)
+		mib, err := strconv.ParseInt(advised[1], 10, 64)
+		require.NoError(t, err)
+		require.NoError(t, n.Admin().SetLimit(ctx, node.LimitMemoryBytes, mib<<20))
+		_, err = n.KV("").Put(ctx, "more", value)
+		require.NoError(t, err)
 	})
 }

@@ -466,7 +466,7 @@ func TestMonitoringNamesTheSizesForTheSmallestReplica(t *testing.T) {
 	} {
 		alert := object{"exp_labels": object{"job": "shop", "severity": "warning"}, "exp_annotations": object{
 			"summary":     "The state of shop can outgrow the memory of a voter or standby.",
-			"description": advice + " 'clatter doctor' names the node and the sizes.",
+			"description": advice + " Run 'clatter doctor' first, because a backlog may have to drain before it fits that limit.",
 		}}
 		tests = append(tests, object{
 			"interval": "1m",

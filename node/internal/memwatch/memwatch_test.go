@@ -59,7 +59,8 @@ func TestTheHostFollowsGOMEMLIMIT(t *testing.T) {
 func TestTheLimitIsSetOnceInEachGroup(t *testing.T) {
 	var at localstate.Position
 	var setIn []uint64
-	s := Setter{Want: sizing.Minimum, Log: slog.New(slog.DiscardHandler), Position: func() localstate.Position { return at }}
+	var log logtest.Buffer
+	s := Setter{Want: sizing.Minimum, Log: slog.New(slog.NewTextHandler(&log, nil)), Position: func() localstate.Position { return at }}
 	s.SetIfUnset = func(context.Context, int64) (int64, error) {
 		setIn = append(setIn, at.Cluster)
 		return 0, nil
@@ -69,4 +70,5 @@ func TestTheLimitIsSetOnceInEachGroup(t *testing.T) {
 		s.step(t.Context())
 	}
 	require.Equal(t, []uint64{1, 2}, setIn)
+	require.Zero(t, log.Count("differs"), "the replica has not applied the limit yet")
 }

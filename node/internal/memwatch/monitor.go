@@ -2,6 +2,7 @@ package memwatch
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -45,10 +46,12 @@ func (m *Monitor) Status(at localstate.Position) Status {
 func (m *Monitor) BeforeLoad(snapshotBytes int64) {
 	switch p := m.Process(); {
 	case p.Exceeded(snapshotBytes):
+		need := p.Need(sizing.RoomFor(snapshotBytes))
 		m.Log.Warn(sizing.StateTooLarge.String(), "snapshot_bytes", snapshotBytes, "memory", p.String(),
-			"advice", p.Advice(snapshotBytes, 0)+" A state of small records needs several times as much.")
+			"advice", fmt.Sprintf("Keep the directories, and give each voter and standby at least %s of memory with GOMEMLIMIT=%s. A state of small records needs several times as much.",
+				sizing.Format(need.Container), sizing.Format(need.GoLimit)))
 	case p.Exceeded(8 * snapshotBytes): // small records take far more memory than disk space
-		m.Log.Info("loading a snapshot; if the process is killed now, give it more memory, and set memory_bytes and GOMEMLIMIT",
+		m.Log.Info("loading a snapshot; if the process is killed now, keep its directory and give it more memory",
 			"snapshot_bytes", snapshotBytes, "memory", p.String())
 	}
 }

@@ -34,7 +34,8 @@ type Setter struct {
 	// settled is the group in which this node has seen a limit. If that limit disappears, an operator
 	// has removed it. A re-formed group may have lost it instead.
 	settled  uint64
-	seen     int64 // the replica's limit when it was last compared
+	seen     int64 // the limit that was last compared
+	local    int64 // the replica's limit at the last step
 	warnedAt time.Time
 }
 
@@ -52,20 +53,24 @@ func (s *Setter) step(ctx context.Context) time.Duration {
 	case !p.Votes || p.Leaderless || p.Unseeded: // a limit must not keep a new cluster from restoring its backup
 		return pollEvery
 	case p.Cluster == s.settled:
-		s.compare(p.MemoryLimit)
+		if p.MemoryLimit != s.local { // until then, the replica may only lag behind what SetIfUnset has seen
+			s.local = p.MemoryLimit
+			s.compare(p.MemoryLimit)
+		}
 		return retryAfter
 	}
 	had, err := s.SetIfUnset(ctx, s.Want)
 	if err != nil {
 		return s.failed(err)
 	}
-	s.settled, s.seen = p.Cluster, s.Want
+	s.settled, s.seen, s.local = p.Cluster, s.Want, p.MemoryLimit
 	switch {
 	case had != 0:
 		s.compare(had)
-	case p.StateBytes > s.Want/4*3:
-		s.Log.Warn("memory_bytes was set from this node's configuration, and the state already fills it: new tasks and data may be refused until it shrinks",
-			"memory_bytes", sizing.Format(s.Want), "state_bytes", p.StateBytes)
+	case sizing.Fills(p.StateBytes, s.Want):
+		s.Log.Warn("memory_bytes was set from this node's configuration, and the state already fills it: new tasks and data may be refused until it shrinks, "+
+			"also those of task handlers; if that holds up a backlog, make sure that the voters have the memory, and run the command",
+			"memory_bytes", sizing.Format(s.Want), "state_bytes", p.StateBytes, "command", sizing.SetCommand(sizing.RoomFor(p.StateBytes)))
 	default:
 		s.Log.Info("memory_bytes was set from this node's configuration", "memory_bytes", sizing.Format(s.Want))
 	}

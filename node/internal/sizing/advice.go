@@ -42,17 +42,21 @@ func (p Process) Advice(state, limit int64) string {
 	}
 	want := limit
 	if limit == 0 || state > limit {
-		want = max(Minimum, roundUp(state/2*3)) // tasks are refused from 72% of it
+		want = RoomFor(state)
 	}
 	need := p.Need(want)
 	grow := fmt.Sprintf("each voter and standby at least %s of memory with GOMEMLIMIT=%s", Format(need.Container), Format(need.GoLimit))
 	if want != limit {
 		grow += fmt.Sprintf(", and run '%s'", SetCommand(want))
 	}
-	if fit.MemoryBytes == 0 || problem == StateTooLarge {
+	if fit.MemoryBytes == 0 || (limit != 0 && limit <= fit.MemoryBytes) {
 		return "Give " + grow + "." + ownNeeds
 	}
-	advice := fmt.Sprintf("Run '%s', and use GOMEMLIMIT=%s.", SetCommand(fit.MemoryBytes), Format(fit.GoLimit))
+	set := fmt.Sprintf("'%s', and use GOMEMLIMIT=%s.", SetCommand(fit.MemoryBytes), Format(fit.GoLimit))
+	if Fills(state, fit.MemoryBytes) {
+		return "Give " + grow + ". If you cannot add memory, let any backlog drain, because a limit that the data already exceeds also refuses the writes of task handlers. Then run " + set + ownNeeds
+	}
+	advice := "Run " + set
 	if want > fit.MemoryBytes {
 		advice += " To store more than that allows, give " + grow + "."
 	}

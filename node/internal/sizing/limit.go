@@ -31,3 +31,9 @@ func Format(n int64) string {
 
 // SetCommand returns the command line that sets memory_bytes.
 func SetCommand(limit int64) string { return "clatter limits set memory_bytes " + Format(limit) }
+
+// Fills reports whether a state of that size may have new tasks refused under a limit.
+func Fills(state, limit int64) bool { return state > limit/100*72 }
+
+// RoomFor returns a limit under which a state can still grow by almost half.
+func RoomFor(state int64) int64 { return max(Minimum, roundUp(2*state)) }
