@@ -213,7 +213,8 @@ var realTime = map[string]string{
 	"node/kill_test.go":    "the same",
 	"node/history_test.go": "the same",
 
-	"node/schedule_bench_test.go": "a benchmark of real nodes waits for their ticks; it has no test",
+	"node/schedule_bench_test.go":          "a benchmark of real nodes waits for their ticks; it has no test",
+	"internal/test/memory/service_test.go": "the service, which is a real process, polls for the file that starts its workers",
 
 	"internal/test/bench/services/verdict_test.go": "a benchmark lets another program's watchers reconnect; it has no test",
 	"internal/test/scale/cleanup_test.go":          "benchmarks of real nodes wait for expiry; it has no test",
