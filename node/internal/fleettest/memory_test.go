@@ -3,6 +3,7 @@ package fleettest
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,6 +25,7 @@ func (f *fleet) configureMemory() {
 func (f *fleet) requireMemorySet(p *pod) {
 	f.t.Helper()
 	time.Sleep(3 * time.Second)
+	synctest.Wait()
 	limits, err := p.process.Load().Admin().Limits(f.within(time.Minute))
 	require.NoError(f.t, err)
 	require.Equal(f.t, node.LimitMemoryBytes, limits[0].Name)

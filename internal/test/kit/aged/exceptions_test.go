@@ -14,7 +14,7 @@ type exception struct {
 }
 
 var exceptions = []exception{
-	{[]string{"&kept[i]"}, []string{"&e.Session", "&e.Seq", "&e.N)"}, "the history keeps only events for watchers, which name no session or task"},
+	{[]string{"h.writeEvents"}, []string{"&e.Session", "&e.Seq", "&e.N)"}, "the history keeps only events for watchers, which name no session or task"},
 	{[]string{"h.Fields("}, []string{"&d.lineage"}, "a lineage is dropped when its wait is granted"},
 	{[]string{"r.Fields("}, []string{"&r.token", "&due", "&d.wanted", "&d.reason", "&d.ending"}, "only a hold has a token or can be revoked"},
 	{[]string{"r.result.Fields("}, []string{"&r.Code", "&r.Token"}, "a once key keeps only a success, and no command that grants a token takes one"},
