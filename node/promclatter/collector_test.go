@@ -56,8 +56,8 @@ func TestTheCollectorExportsWhatTheHandlerServes(t *testing.T) {
 		families, err := registry.Gather()
 		require.NoError(t, err)
 		expected := slices.DeleteFunc(node.DescribeMetrics(), func(m node.Metric) bool {
-			// The node does not use these features, and has no policy or certificate.
-			return slices.Contains([]string{"api", "site", "shard", "shards", "outbox", "twophase", "backup", "denied", "reload", "certificate"}, strings.Split(m.Name, "_")[1])
+			// The node does not use these features, and has no policy, certificate or known memory limit.
+			return slices.Contains([]string{"api", "site", "shard", "shards", "outbox", "twophase", "backup", "denied", "reload", "certificate", "memory"}, strings.Split(m.Name, "_")[1])
 		})
 		require.Len(t, families, len(expected), "every metric has a sample")
 
