@@ -23,6 +23,8 @@ type departure struct {
 	timeout  time.Duration // Config.LeaveTimeout
 	observer bool          // Config.ClientOnly: the node has nothing to tell the leader
 
+	closeBegan func() time.Time // the time of its first call
+
 	begun atomic.Bool
 	done  chan struct{}
 	err   error // read after done
@@ -30,8 +32,14 @@ type departure struct {
 
 func (d *departure) init(cfg Config) {
 	d.log, d.election, d.timeout, d.done = cfg.Logger, cfg.Pace.leastTTL(), cfg.LeaveTimeout, make(chan struct{})
-	d.observer = cfg.ClientOnly
+	d.observer, d.closeBegan = cfg.ClientOnly, sync.OnceValue(time.Now)
 }
+
+// Closing gets at least so long, although the context of Leave has ended.
+const (
+	closeGrace          = time.Second
+	cancelledCloseGrace = 10 * time.Second // no deadline is missed, so a disk that is only slow can finish
+)
 
 // errQuorumGone is why a Leave stops waiting for the cluster.
 var errQuorumGone = errors.New("the cluster has no quorum")
@@ -61,6 +69,10 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 // If ctx is cancelled, or has ended before the call, Leave interrupts everything, hands over what it
 // can within a second, and returns an error. Without a quorum nothing can be handed over: Leave
 // waits a few seconds for one, and then logs a warning and goes on. After Close it is nil.
+//
+// If closing the node hangs, as on a hung disk, Leave returns an error at the deadline, or a second after
+// closing began if that is later. After a cancellation it waits for 10 s. The node then keeps its directory
+// and its ports until the disk answers, and [Node.Close] waits for that.
 func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 
 // leave runs the departure once; further callers get the result of the first. permanent says that
@@ -75,7 +87,7 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 		case <-d.done:
 			return d.err
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("leave node %s: %w", n.name, context.Cause(ctx)), n.Close())
+			return errors.Join(fmt.Errorf("leave node %s: %w", n.name, context.Cause(ctx)), n.closeWithin(ctx))
 		}
 	}
 	defer close(d.done)
@@ -106,10 +118,30 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	if err = errors.Join(cancelled, err); err != nil {
 		err = fmt.Errorf("leave node %s: %w", n.name, err)
 	}
-	d.err = errors.Join(err, n.Close())
+	d.err = errors.Join(err, n.closeWithin(ctx))
 	plan.Stop()
 	watcher.Wait()
 	return d.err
+}
+
+// closeWithin closes the node, but stops waiting once ctx has ended and a healthy node would have closed.
+// A write to a hung disk cannot be interrupted.
+func (n *Node) closeWithin(ctx context.Context) error {
+	began, grace := n.departure.closeBegan(), closeGrace
+	closed := make(chan error, 1)
+	go func() { closed <- n.Close() }()
+	if closedBefore(ctx, n.closed) || n.superseded().Err() != nil { // a superseded node may be saving the last copy of its state
+		return <-closed
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		grace = cancelledCloseGrace
+	}
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(grace - time.Since(began)):
+		return fmt.Errorf("leave node %s: it is still closing, so check whether its disk hangs; the process can exit, or wait with Close: %w", n.name, context.Cause(ctx))
+	}
 }
 
 // handOver gives away the node's tasks, holds and vote. ctx bounds the waits for the cluster.
