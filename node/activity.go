@@ -79,6 +79,9 @@ type QueueActivity struct {
 
 	// DeadPercent is how much a volatile queue uses of its limit on dead tasks on this node.
 	DeadPercent int `json:"dead_percent,omitempty"`
+
+	// LostTogether is as in [QueueReport], for the volatile tasks that were submitted on this node.
+	LostTogether int `json:"lost_together,omitempty"`
 }
 
 // AttemptCounts counts the attempts that have ended, by outcome.
@@ -117,7 +120,7 @@ func (n *Node) Activity() Activity {
 		dropped, _ := q.DeadDropped()
 		a.Queues = append(a.Queues, QueueActivity{
 			Queue: q.Name, Delay: histogramOf(&q.Delay), Run: histogramOf(&q.Run), CarryDropped: q.NoCarry.Load(), OldestRunning: q.OldestRunning(),
-			Blocking: int(q.Blocking.Load()), DeadDropped: dropped, DeadPercent: q.DeadPercent(),
+			Blocking: int(q.Blocking.Load()), DeadDropped: dropped, DeadPercent: q.DeadPercent(), LostTogether: q.LostTogether(),
 			Attempts: AttemptCounts{
 				Done: q.Attempts[recorder.Done].Load(), Failed: q.Attempts[recorder.Failed].Load(),
 				Dead: q.Attempts[recorder.Dead].Load(), Discarded: q.Attempts[recorder.Discarded].Load(),

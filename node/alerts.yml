@@ -253,7 +253,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A task of {{ $labels.queue }} has been ready for {{ $value | humanizeDuration }}.
-          description: Add workers, or resume the queue if it is paused.
+          description: Add workers, or resume the queue if it is paused. If ClatterTasksLostTogether fires too, follow that instead.
+
+      # It looks back, because nodes that keep crashing miss most scrapes.
+      - alert: ClatterTasksLostTogether
+        expr: |
+          max by (job, queue) (max_over_time(clatter_queue_lost_together_tasks[15m])) > 0
+          or max by (job, queue) (max_over_time(clatter_task_volatile_lost_together[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Tasks of {{ $labels.queue }} have lost their workers together three times or more.
+          description: If the workers run out of memory, lower the queue's Concurrency or Workers.N. 'clatter doctor' has the steps.
 
       - alert: ClatterTaskAttemptsFailing
         expr: |

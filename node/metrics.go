@@ -232,6 +232,7 @@ func (s *State) metrics(t *exposition) {
 	each.add("gauge", "clatter_queue_overdue_schedules", "Schedules with a tick that no node has submitted for 2 minutes.", func(q QueueReport) float64 { return float64(q.OverdueSchedules) })
 	each.add("gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q QueueReport) float64 { return q.Oldest.Seconds() })
 	each.add("gauge", "clatter_queue_expired_tasks", "Dead tasks that missed their deadline.", func(q QueueReport) float64 { return float64(q.Expired) })
+	each.add("gauge", "clatter_queue_lost_together_tasks", "Tasks that have lost three workers together, the last one within an hour.", func(q QueueReport) float64 { return float64(q.LostTogether) })
 	each.add("gauge", "clatter_queue_groups", "Groups whose final task is waiting.", func(q QueueReport) float64 { return float64(q.Groups) })
 	each.add("gauge", "clatter_queue_overridden", "1 while a run-time override replaces a configured limit.", func(q QueueReport) float64 { return truth(q.Overridden) })
 	each.add("gauge", "clatter_queue_full_ratio", "Unstarted tasks divided by MaxReady. Submits are refused at 1.", func(q QueueReport) float64 { return float64(q.PercentFull) / 100 })

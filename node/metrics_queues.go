@@ -30,6 +30,7 @@ func labelledQueues(all []QueueReport) []QueueReport {
 		rest.Done += q.Done
 		rest.OverdueSchedules += q.OverdueSchedules
 		rest.Expired += q.Expired
+		rest.LostTogether += q.LostTogether
 		rest.Groups += q.Groups
 		rest.Overridden, rest.PercentFull = rest.Overridden || q.Overridden, max(rest.PercentFull, q.PercentFull)
 		rest.Paused, rest.Oldest = rest.Paused || q.Paused, max(rest.Oldest, q.Oldest)
@@ -39,7 +40,7 @@ func labelledQueues(all []QueueReport) []QueueReport {
 
 func byUrgency(all []QueueReport) []QueueReport {
 	troubled := func(q QueueReport) float64 {
-		return truth(q.Oldest > time.Minute || q.Paused || q.Overridden || q.PercentFull >= 100 || q.Dead+q.Retry+q.OverdueSchedules > 0)
+		return truth(q.Oldest > time.Minute || q.Paused || q.Overridden || q.PercentFull >= 100 || q.Dead+q.Retry+q.OverdueSchedules+q.LostTogether > 0)
 	}
 	return slices.SortedFunc(slices.Values(all), func(a, b QueueReport) int {
 		return cmp.Or(cmp.Compare(troubled(b), troubled(a)), cmp.Compare(truth(b.Failed > 0), truth(a.Failed > 0)), cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))

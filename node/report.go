@@ -102,6 +102,10 @@ type QueueReport struct {
 	Groups      int  `json:"groups,omitempty"`       // those of Waiting that are final tasks of groups
 	Overridden  bool `json:"overridden,omitempty"`   // a limit was set with Queue.Override
 	PercentFull int  `json:"percent_full,omitempty"` // unstarted tasks as a percentage of MaxReady, rounded down
+
+	// LostTogether counts the ready and running tasks that have lost three workers in a row beside other tasks,
+	// the last one within an hour. They may need more memory than a worker has. A large number is a lower bound.
+	LostTogether int `json:"lost_together,omitempty"`
 }
 
 const (
@@ -237,7 +241,7 @@ func queueOf(q *command.QueueSummary) QueueReport {
 		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done),
 		Succeeded: int(q.Succeeded), Failed: int(q.Failed), Paused: q.Paused, Oldest: time.Duration(q.Oldest),
 		OldestRunning: time.Duration(q.OldestRunning), Expired: int(q.Expired), OverdueSchedules: int(q.OverdueCrons),
-		Groups: int(q.Groups), Overridden: q.Overridden != 0, PercentFull: percentFull(&q.QueueStats),
+		Groups: int(q.Groups), Overridden: q.Overridden != 0, PercentFull: percentFull(&q.QueueStats), LostTogether: int(q.LostTogether),
 	}
 }
 

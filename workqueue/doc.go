@@ -51,8 +51,8 @@
 // as a fencing token: if that system refuses a lower claim than it has seen, an outdated attempt changes nothing.
 //
 // A task is dead after [Config].MaxAttempts failures. Lost workers are counted separately: a task that
-// crashes its workers is dead after three to five of them, and a worker that was only cut off stops
-// counting when it returns. [Snooze] and a node that leaves cost no attempt.
+// crashes its workers is usually dead after three to seven of them, and a worker that was only cut off
+// stops counting when it returns. [Snooze] and a node that leaves cost no attempt.
 //
 // A stolen durable task may depend on the node that it was taken from. If the two nodes lose contact for
 // about 0.6 Lease, or for 1.8 s just after the steal, the handler's ctx ends and the task runs again as

@@ -293,6 +293,10 @@ type QueueStats struct {
 	OldestRunning uint64  // ns since the oldest current claim was given; 0 at version 1
 	Expired       uint64  // those of Dead that missed their deadline; from version 3 on
 	Overridden    Setting // the settings that an OverrideQueue has set
+
+	// LostTogether counts the ready and running tasks that have lost three workers in a row, not all of them
+	// alone, and the last one within an hour. A large number is a lower bound. Builds below level 6 send none.
+	LostTogether uint64
 }
 
 func (m *QueueStats) Fields(k *codec.Coder) {
@@ -316,6 +320,7 @@ func (m *QueueStats) Fields(k *codec.Coder) {
 	k.Uint64(&m.OldestRunning)
 	k.Uint64(&m.Expired)
 	k.Uint64((*uint64)(&m.Overridden))
+	k.Uint64(&m.LostTogether)
 }
 
 // WorkerLoad is a session that works at a queue.

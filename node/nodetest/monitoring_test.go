@@ -103,6 +103,21 @@ func (s *scraped) startTask(h workqueue.Handler[string]) {
 	require.NoError(s.t, errorOf(q.Submit(s.t.Context(), "job")))
 }
 
+// loseTasksTogether crashes the client three times while it runs two tasks.
+func (s *scraped) loseTasksTogether(mode workqueue.Mode) {
+	cfg := workqueue.Config{Mode: mode}
+	require.NoError(s.t, errorOf(leaveQueue(s.t, s.Node(s.leader), "troubled", cfg).SubmitSlice(s.t.Context(), make([]string, 2))))
+	endless := func(ctx context.Context, _ *workqueue.Task[string]) error { return workFor(ctx, time.Hour) }
+	for range 3 {
+		q := leaveQueue(s.t, s.Node(3), "troubled", cfg)
+		go func() { _ = q.Handle(s.t.Context(), endless, workqueue.Workers{N: 2}) }()
+		s.run(scrapeInterval, nil)
+		s.Crash(3)
+		s.Restart(3)
+	}
+	s.run(2*scrapeInterval, nil)
+}
+
 // limitDeadTasks lets nine tasks die, and then sets their limit to each value. It discards the earlier
 // scrapes, so that the deaths themselves raise no alert.
 func (s *scraped) limitDeadTasks(limits ...int64) {
@@ -426,6 +441,8 @@ var alertFaults = []struct {
 		require.NoError(s.t, q.Cron(s.t.Context(), "report", workqueue.Every(10*time.Second), time.Time.String, workqueue.RunOnce))
 		s.run(4*time.Minute, nil)
 	}},
+	{alert: "TasksLostTogether", fault: func(s *scraped) { s.loseTasksTogether(workqueue.Durable) }},
+	{alert: "TasksLostTogether", fault: func(s *scraped) { s.loseTasksTogether(workqueue.Volatile) }},
 	{alert: "DeadTasksNearLimit", fault: func(s *scraped) { s.limitDeadTasks(10) }},
 	{alert: "DeadTasksDropped", fault: func(s *scraped) { s.limitDeadTasks(5, 100) }},
 	{alert: "TasksFailed", fault: func(s *scraped) {

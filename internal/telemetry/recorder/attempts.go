@@ -72,3 +72,14 @@ func (q *Queue) Track(oldest func() time.Duration) (untrack func()) {
 
 // OldestRunning returns the age of the oldest attempt that is running, or 0.
 func (q *Queue) OldestRunning() time.Duration { return q.oldest.largest() }
+
+// TrackLostTogether adds a source for LostTogether.
+func (q *Queue) TrackLostTogether(count func() int) (untrack func()) {
+	if q == nil {
+		return func() {}
+	}
+	return q.lostTogether.add(count)
+}
+
+// LostTogether returns how many tasks of a volatile queue keep losing their workers together.
+func (q *Queue) LostTogether() int { return q.lostTogether.largest() }

@@ -98,8 +98,9 @@ type Queue struct {
 	Attempts   [outcomes]atomic.Uint64
 	Blocking   atomic.Int64 // see CountBlocking
 
-	oldest      gaugeSources[time.Duration] // see Track
-	deadPercent gaugeSources[int]           // see TrackDead
+	oldest       gaugeSources[time.Duration] // see Track
+	deadPercent  gaugeSources[int]           // see TrackDead
+	lostTogether gaugeSources[int]           // see TrackLostTogether
 
 	mu     sync.Mutex
 	streak streak

@@ -28,7 +28,8 @@ type cluster struct {
 	abort context.CancelFunc
 
 	sizes         sizes
-	durable       bool // the pods have directories
+	durable       bool     // the pods have directories
+	env           []string // further variables of the pods
 	folder, store string
 	addrs         []string
 	pods          []*pod
@@ -41,8 +42,8 @@ type cluster struct {
 	peak        int64 // the most MiB that logPeaks has seen
 }
 
-func startCluster(t *testing.T, s sizes, durable bool) *cluster {
-	c := &cluster{t: t, sizes: s, durable: durable, folder: t.TempDir(), store: t.TempDir(), addrs: proc.FreeAddrs(t, 3), began: time.Now()}
+func startCluster(t *testing.T, s sizes, durable bool, env ...string) *cluster {
+	c := &cluster{t: t, env: env, sizes: s, durable: durable, folder: t.TempDir(), store: t.TempDir(), addrs: proc.FreeAddrs(t, 3), began: time.Now()}
 	c.ctx, c.abort = context.WithTimeout(t.Context(), 3*proc.Patience)
 	t.Cleanup(c.abort)
 	t.Cleanup(c.watchdogs.Wait)

@@ -127,11 +127,16 @@ func (c *cluster) runStep(cli, number string) (output string) {
 	commands := regexp.MustCompile(`(?m)^ +clatter (.*)`).FindAllStringSubmatch(step, -1)
 	require.NotEmpty(c.t, commands, "step %s has no commands", number)
 	for _, command := range commands {
-		cmd := exec.CommandContext(c.ctx, cli, append(strings.Fields(command[1]), "--yes")...)
-		cmd.Env = []string{"CLATTER_ADDR=" + strings.Join(c.addrs, ","), "CLATTER_SECRET=" + secret, "CLATTER_TIMEOUT=" + proc.Patience.String()}
-		out, err := cmd.CombinedOutput()
+		out, err := c.command(cli, command[1]+" --yes", proc.Patience)
 		require.NoError(c.t, err, "clatter %s: %s", command[1], out)
-		output += string(out)
+		output += out
 	}
 	return output
+}
+
+func (c *cluster) command(cli, line string, timeout time.Duration) (string, error) {
+	cmd := exec.CommandContext(c.ctx, cli, strings.Fields(line)...)
+	cmd.Env = []string{"CLATTER_ADDR=" + strings.Join(c.addrs, ","), "CLATTER_SECRET=" + secret, "CLATTER_TIMEOUT=" + timeout.String()}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }

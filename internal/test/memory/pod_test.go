@@ -41,6 +41,7 @@ func (p *pod) start() {
 		"CLATTER_EXPECT=3", "CLATTER_SECRET="+secret,
 		// Backups are more frequent than by default, so that they coincide with the other work.
 		"CLATTER_BACKUP_DIR="+c.store, "CLATTER_BACKUP_INTERVAL=10s", "CLATTER_BACKUP_KEEP_LAST=2")
+	cmd.Env = append(cmd.Env, c.env...)
 	if c.durable {
 		cmd.Env = append(cmd.Env, "CLATTER_DIR="+p.dir)
 	} else {

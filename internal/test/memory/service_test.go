@@ -30,6 +30,8 @@ const (
 	ranFile        = "ran"  // they append the identity of each task to it
 
 	workedQueue = "jobs"
+
+	exportVariable = "MEMORY_TEST_EXPORTS" // if it is set, the service also handles exportQueue
 )
 
 // identity is the SHA-256 of a random payload, so it also shows that the payload is intact.
@@ -42,7 +44,7 @@ func TestMain(m *testing.M) {
 	}
 	cfg, err := node.ConfigFromEnv()
 	if err == nil {
-		err = node.Run(context.Background(), cfg, serve, work)
+		err = node.Run(context.Background(), cfg, serve, work, export)
 	}
 	if err != nil {
 		log.Fatal(err)

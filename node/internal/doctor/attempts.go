@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 const (
@@ -27,6 +28,8 @@ type attempts struct {
 
 	deadDropped uint64
 	deadPercent int
+
+	lostTogether int
 }
 
 func (e *examination) attemptsByQueue() map[string]attempts {
@@ -44,6 +47,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 				a.oldest, a.oldestOn = own.OldestRunning, display.Name(v.name)
 			}
 			a.deadDropped, a.deadPercent = a.deadDropped+own.DeadDropped, max(a.deadPercent, own.DeadPercent)
+			a.lostTogether += own.LostTogether
 			all[own.Queue] = a
 		}
 	}
@@ -56,6 +60,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 		if q.OldestRunning > a.oldest+time.Minute { // on a node that has not reported it
 			a.oldest, a.oldestOn = q.OldestRunning, ""
 		}
+		a.lostTogether += q.LostTogether
 		all[q.Name] = a
 	}
 	return all
@@ -64,10 +69,30 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 func (e *examination) checkAttempts() {
 	all := e.attemptsByQueue()
 	for _, queue := range slices.Sorted(maps.Keys(all)) {
+		e.checkLostTogether(queue, all[queue])
 		e.checkFailing(queue, all[queue])
 		e.checkRunning(queue, all[queue])
 		e.checkDropped(queue, all[queue])
 	}
+}
+
+func (e *examination) checkLostTogether(queue string, a attempts) {
+	if a.lostTogether == 0 {
+		return
+	}
+	var remedy string
+	switch {
+	case a.subject == "":
+		remedy = "lower Workers.N in the program."
+	case e.Raft.ClusterVersion < version.Third: // it has no overrides
+		remedy = "lower the queue's Concurrency or Workers.N in the program, and then redrive the tasks that have died."
+	default:
+		remedy = "lower the queue's Concurrency now with " + Command("queues set --concurrency 1", queue) + ", or to as many tasks as fit into one process. " +
+			"Then lower Workers.N in the program, and redrive the tasks that have died."
+	}
+	e.reportOn(a.subject, Warning, "lost_together_tasks",
+		"Find out why the workers ended. If they ran out of memory, "+remedy+" If they were stopped, make the program call Leave before it exits.",
+		"Queue %s has %s whose workers were lost three times or more while they ran several tasks.", display.Quote(queue), display.Count(a.lostTogether, "task"))
 }
 
 func (e *examination) checkFailing(queue string, a attempts) {

@@ -64,12 +64,13 @@ type Attempts struct {
 	Blocking      int           `json:"blocking,omitempty"`     // hung handlers under a limit of 1
 	DeadDropped   uint64        `json:"dead_dropped,omitempty"` // as in node.QueueActivity, but 0 a day after the last drop
 	DeadPercent   int           `json:"dead_percent,omitempty"`
+	LostTogether  int           `json:"lost_together,omitempty"` // volatile tasks
 }
 
-// AttemptsOf lists the queues that have failing or running attempts, or many dead tasks.
+// AttemptsOf lists the queues that have failing, running or repeatedly lost attempts, or many dead tasks.
 func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
 	for _, q := range r.Queues() {
-		a := Attempts{Queue: q.Name, Failing: q.Failing(), OldestRunning: q.OldestRunning(), Blocking: int(q.Blocking.Load()), DeadPercent: q.DeadPercent()}
+		a := Attempts{Queue: q.Name, Failing: q.Failing(), OldestRunning: q.OldestRunning(), Blocking: int(q.Blocking.Load()), DeadPercent: q.DeadPercent(), LostTogether: q.LostTogether()}
 		if n, last := q.DeadDropped(); time.Since(last) < 24*time.Hour {
 			a.DeadDropped = n
 		}

@@ -40,7 +40,9 @@ type Queue struct {
 	drain    atomic.Int64              // Workers.Drain of the last Handle call
 
 	hadWorkers atomic.Bool
-	unloaded   atomic.Bool // another Queue may have its name by now
+
+	checkingLosses atomic.Bool // see checkLosses
+	unloaded       atomic.Bool // another Queue may have its name by now
 
 	// The thief's own: see prospects.
 	colleagues map[string]bool

@@ -192,6 +192,7 @@ func (h *hand) gone() {
 
 // assigned takes new claims.
 func (h *hand) assigned(a command.Assignment) {
+	h.durable.checkLosses(a.Tasks)
 	h.mu.Lock()
 	if a.Total > h.total { // what comes late says what the ledger believed before
 		h.hear(&a)

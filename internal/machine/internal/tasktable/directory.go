@@ -37,7 +37,7 @@ func (t *Table) listQueues(q *command.Query, now moment) command.Result {
 			}
 			if found {
 				page.Queues[i].WorkerCount++
-				page.Queues[i].OldestRunning = max(page.Queues[i].OldestRunning, w.oldestClaim(now))
+				w.addClaims(&page.Queues[i].QueueStats, now)
 			}
 		}
 	}
@@ -59,11 +59,18 @@ func (t *Table) Busiest(most int, clock uint64, wall int64) []command.QueueSumma
 		at, _ := slices.BinarySearchFunc(first, one, order)
 		first = slices.Insert(first, at, one)[:min(len(first)+1, most)]
 	}
-	ages := t.oldestClaims(now)
+	listed := map[*queue]*command.QueueStats{}
 	for i := range first {
 		q := t.queues[first[i].Name]
 		first[i].QueueStats = q.stats(now)
-		first[i].OldestRunning = ages[q]
+		listed[q] = &first[i].QueueStats
+	}
+	for _, o := range t.owners {
+		for _, w := range o.workers {
+			if s := listed[w.queue]; s != nil {
+				w.addClaims(s, now)
+			}
+		}
 	}
 	return first
 }

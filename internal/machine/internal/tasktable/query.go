@@ -52,7 +52,7 @@ func (t *Table) stats(name string, now moment) command.QueueStats {
 	for _, id := range table.SortedKeys(t.owners) {
 		if w := t.worker(id, name); w != nil {
 			s.Workers = append(s.Workers, w.load())
-			s.OldestRunning = max(s.OldestRunning, w.oldestClaim(now))
+			w.addClaims(&s, now)
 		}
 	}
 	return s
@@ -84,6 +84,7 @@ func (q *queue) stats(now moment) command.QueueStats {
 		s.Settings.DeadRetention = s.Settings.Retention
 	}
 	for i := range len(q.choosy) + 1 {
+		s.LostTogether += q.lineAt(i).countLostTogether(now)
 		for _, ranked := range q.lineAt(i).ready {
 			for _, l := range ranked {
 				if l.First != nil {
@@ -110,17 +111,10 @@ func (w *worker) oldestClaim(now moment) (age uint64) {
 	return age
 }
 
-// oldestClaims returns QueueStats.OldestRunning of the queues that have claims.
-func (t *Table) oldestClaims(now moment) map[*queue]uint64 {
-	ages := map[*queue]uint64{}
-	for _, o := range t.owners {
-		for _, w := range o.workers {
-			if w.running > 0 {
-				ages[w.queue] = max(ages[w.queue], w.oldestClaim(now))
-			}
-		}
-	}
-	return ages
+// addClaims adds what depends on the worker's claims to the statistics of its queue.
+func (w *worker) addClaims(s *command.QueueStats, now moment) {
+	s.OldestRunning = max(s.OldestRunning, w.oldestClaim(now))
+	s.LostTogether += w.claims.countLostTogether(now)
 }
 
 func (w *worker) load() command.WorkerLoad {

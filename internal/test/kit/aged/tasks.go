@@ -152,6 +152,17 @@ func (b *builder) suspectTasks() {
 		b.do(nil, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{worker.id}})
 		b.do(worker, command.OpCloseSession, &command.CloseSession{Lost: true})
 	}
+	if b.version >= version.Sixth {
+		b.surviveProbation(queue)
+	}
+}
+
+// surviveProbation leaves a suspect of the queue running after its long probation.
+func (b *builder) surviveProbation(queue string) {
+	worker := b.open("survivor")
+	b.finish(worker, queue, b.claim(worker, queue, 1)[0], command.End{How: command.EndReceived})
+	b.wait(5 * time.Second)
+	b.do(nil, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{worker.id}})
 }
 
 // excusedTask leaves a task whose neighbor has lost a worker during its probation.

@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"strconv"
+	"sync/atomic"
 	"sync"
 	"time"
 
@@ -48,10 +50,25 @@ func backlogCommand(ctx context.Context, n *node.Node, command, arg string) (str
 			return "", errors.Join(fmt.Errorf("found %d schedules instead of 1", len(schedules)), err)
 		}
 		return number(countConsecutive(ctx, ticks))
+	case "hold": // four workers whose tasks never end
+		go func() { log.Print(tasks.Handle(context.WithoutCancel(ctx), hold, workqueue.Workers{N: 4, Drain: time.Millisecond})) }()
+		return "null", nil
+	case "held":
+		return number(held.Load(), nil)
 	case "drain":
 		return number(drain(ctx, tasks))
 	}
 	return "", fmt.Errorf("unknown command %q", command)
+}
+
+// held counts the running calls of hold.
+var held atomic.Int64
+
+func hold(ctx context.Context, _ *workqueue.Task[int64]) error {
+	held.Add(1)
+	defer held.Add(-1)
+	<-ctx.Done()
+	return ctx.Err()
 }
 
 func submitNumbers(ctx context.Context, q *workqueue.Queue[int64], count int64) error {
