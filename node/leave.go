@@ -35,10 +35,10 @@ func (d *departure) init(cfg Config) {
 	d.observer, d.closeBegan = cfg.ClientOnly, sync.OnceValue(time.Now)
 }
 
-// Closing gets at least so long, although the context of Leave has ended.
+// Closing gets so long, although the context of Leave has ended.
 const (
-	closeGrace          = time.Second
-	cancelledCloseGrace = 10 * time.Second // no deadline is missed, so a disk that is only slow can finish
+	minCloseGrace = time.Second
+	maxCloseGrace = 10 * time.Second // if the deadline allows, so that a disk that is only slow can finish
 )
 
 // errQuorumGone is why a Leave stops waiting for the cluster.
@@ -71,8 +71,9 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 // waits a few seconds for one, and then logs a warning and goes on. After Close it is nil.
 //
 // If closing the node hangs, as on a hung disk, Leave returns an error at the deadline, or a second after
-// closing began if that is later. After a cancellation it waits for 10 s. The node then keeps its directory
-// and its ports until the disk answers, and [Node.Close] waits for that.
+// closing began if that is later. After a cancellation it waits for 10 s at most. The node then keeps its directory
+// and its ports until the disk answers, and [Node.Close] waits for that. A superseded node is waited for in
+// any case, because it may be saving the last copy of its state.
 func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 
 // leave runs the departure once; further callers get the result of the first. permanent says that
@@ -127,14 +128,14 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 // closeWithin closes the node, but stops waiting once ctx has ended and a healthy node would have closed.
 // A write to a hung disk cannot be interrupted.
 func (n *Node) closeWithin(ctx context.Context) error {
-	began, grace := n.departure.closeBegan(), closeGrace
+	began, grace := n.departure.closeBegan(), maxCloseGrace
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
-	if closedBefore(ctx, n.closed) || n.superseded().Err() != nil { // a superseded node may be saving the last copy of its state
+	if closedBefore(ctx, n.closed) || n.superseded().Err() != nil {
 		return <-closed
 	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		grace = cancelledCloseGrace
+	if deadline, ok := ctx.Deadline(); ok {
+		grace = min(grace, max(deadline.Sub(began), minCloseGrace))
 	}
 	select {
 	case err := <-closed:
@@ -283,7 +284,7 @@ func (n *Node) isClosed() bool {
 // After a nil result the cluster does not depend on the node's directory. A node that is started on
 // it again joins as a new member. The exception is the last node of a cluster, which keeps the data.
 //
-// The node is closed whatever the result. After an error it may still be a voter, so keep its
+// The node is closed as by Leave, whatever the result. After an error it may still be a voter, so keep its
 // directory. A [*consensus.SeatError] says why and what to do: there is no quorum, or it is the last
 // voter and other members still run. After Close the error is [consensus.ErrClosed]. On a client it is Leave.
 func (n *Node) Decommission(ctx context.Context) error {

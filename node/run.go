@@ -40,7 +40,7 @@ func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout /
 //     Workers.Drain, and hands over tasks, locks and the vote.
 //
 // Time for the final backup is set aside first. A second signal cuts all this short to about a second,
-// unless it comes within half a second of the first.
+// unless it comes within half a second of the first. A slow disk may then still take up to 10 s of LeaveTimeout.
 //
 // Run returns nil after an orderly stop; errors that only report the stop, such as context.Canceled,
 // are dropped. Otherwise it returns the errors of [Start], the functions and Leave, and names each

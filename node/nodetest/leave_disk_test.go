@@ -79,3 +79,17 @@ func TestACancelledLeaveStillWaitsForASlowDisk(t *testing.T) {
 		c.Restart(0)
 	})
 }
+
+func TestACancelledLeaveKeepsItsDeadlineOnAHungDisk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 1)
+		require.NoError(t, errorOf(c.Node(0).Mutex("held").Lock(t.Context())))
+		c.Disk(0).Fault(func(vfs.Op) error { <-t.Context().Done(); return nil })
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		time.AfterFunc(2*time.Second, cancel)
+		require.ErrorContains(t, c.Node(0).Leave(ctx), "whether its disk hangs")
+		require.Equal(t, 5*time.Second, time.Since(began))
+	})
+}
