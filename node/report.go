@@ -103,7 +103,7 @@ type QueueReport struct {
 	Overridden  bool `json:"overridden,omitempty"`   // a limit was set with Queue.Override
 	PercentFull int  `json:"percent_full,omitempty"` // unstarted tasks as a percentage of MaxReady, rounded down
 
-	// LostTogether counts the ready and running tasks that have lost three workers in a row beside other tasks,
+	// LostTogether counts the tasks, also dead ones, that have lost three workers in a row beside other tasks,
 	// the last one within an hour. They may need more memory than a worker has. A large number is a lower bound.
 	LostTogether int `json:"lost_together,omitempty"`
 }

@@ -294,7 +294,7 @@ type QueueStats struct {
 	Expired       uint64  // those of Dead that missed their deadline; from version 3 on
 	Overridden    Setting // the settings that an OverrideQueue has set
 
-	// LostTogether counts the ready and running tasks that have lost three workers in a row, not all of them
+	// LostTogether counts the tasks that have lost three workers in a row, not all of them
 	// alone, and the last one within an hour. A large number is a lower bound. Builds below level 6 send none.
 	LostTogether uint64
 }

@@ -80,19 +80,23 @@ func (e *examination) checkLostTogether(queue string, a attempts) {
 	if a.lostTogether == 0 {
 		return
 	}
+	redrive := "redrive the tasks that have died."
+	if strings.HasPrefix(queue, sagaQueues) {
+		redrive = "continue the stuck runs as 'clatter sagas redrive --help' describes."
+	}
 	var remedy string
 	switch {
 	case a.subject == "":
-		remedy = "lower Workers.N in the program."
+		remedy = "lower Workers.N in the program. The log of the submitting node also names the queue."
 	case e.Raft.ClusterVersion < version.Third: // it has no overrides
-		remedy = "lower the queue's Concurrency or Workers.N in the program, and then redrive the tasks that have died."
+		remedy = "lower the queue's Concurrency or Workers.N in the program, and then " + redrive
 	default:
-		remedy = "lower the queue's Concurrency now with " + Command("queues set --concurrency 1", queue) + ", or to as many tasks as fit into one process. " +
-			"Then lower Workers.N in the program, and redrive the tasks that have died."
+		remedy = "lower the queue's Concurrency now with " + Command("queues set --concurrency 1", queue) +
+			", and pause other queues with large tasks if that is not enough. Then lower Workers.N in the program, and " + redrive
 	}
 	e.reportOn(a.subject, Warning, "lost_together_tasks",
-		"Find out why the workers ended. If they ran out of memory, "+remedy+" If they were stopped, make the program call Leave before it exits.",
-		"Queue %s has %s whose workers were lost three times or more while they ran several tasks.", display.Quote(queue), display.Count(a.lostTogether, "task"))
+		"Find out why the workers were lost. If they ran out of memory, "+remedy+" If they were stopped, make the program call Leave before it exits.",
+		"Queue %s has %s whose workers were lost three times or more.", display.Quote(queue), display.Count(a.lostTogether, "task"))
 }
 
 func (e *examination) checkFailing(queue string, a attempts) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -84,4 +85,16 @@ func TestDoctorReportsAHungHandlerThatBlocksItsQueue(t *testing.T) {
 		release()
 		require.False(t, blocked())
 	})
+}
+
+func TestAdviceFitsTheQueuesOfWorkersThatKeepCrashing(t *testing.T) {
+	t.Parallel()
+	e := healthyExamination()
+	e.State.Queues.First = []node.QueueReport{
+		{Name: sagaQueues + "orders", LostTogether: 2, Ready: 2, Oldest: time.Hour},
+		{Name: "mail", Running: 1, Ready: 9, Oldest: time.Hour},
+	}
+	require.Contains(t, findingOf(t, e, "lost_together_tasks").Action, "sagas redrive")
+	require.Contains(t, findingOf(t, e, "queue_stalled").Action, "Start a worker")
+	require.NotContains(t, findingOf(t, e, "queue_backlog").Action, "raise")
 }

@@ -113,6 +113,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		`note queue_paused: Queue "mail"`:               queue(node.QueueReport{Paused: true, Oldest: time.Hour}),
 		`warning queue_stalled: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Oldest: time.Hour}),
 		`warning queue_backlog: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Running: 1, Oldest: time.Hour}),
+		`warning lost_together_tasks: Queue "mail"`:     queue(node.QueueReport{LostTogether: 2}),
 		`warning schedule_overdue: Queue "mail"`:        queue(node.QueueReport{OverdueSchedules: 1}),
 		`note dead_tasks: Queue "mail" has 2 dead task`: queue(node.QueueReport{Dead: 2}),
 		"note memory_unlimited: The state takes 64 MiB": func(e *examination) {

@@ -47,11 +47,13 @@ func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 }
 
 func (e *examination) checkQueues() {
+	// Queues share the memory of their workers.
+	crashing := slices.ContainsFunc(e.State.Queues.First, func(q node.QueueReport) bool { return q.LostTogether > 0 })
 	for _, q := range e.State.Queues.First {
 		if strings.HasPrefix(q.Name, sagaQueues) {
 			q.Dead, q.Expired = 0, 0 // they belong to stuck runs, and redriving a task does not continue its run
 		}
-		e.checkQueue(q, e.backlogs[q.Name])
+		e.checkQueue(q, e.backlogs[q.Name], crashing)
 		e.checkQueueLimits(q)
 	}
 }
@@ -68,7 +70,7 @@ func (e *examination) checkQueueLimits(q node.QueueReport) {
 	}
 }
 
-func (e *examination) checkQueue(q node.QueueReport, b backlog) {
+func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 	name := display.Quote(q.Name)
 	if b.undecodable > 0 {
 		var ids []string
@@ -100,7 +102,8 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 		e.reportOn(q.Name, Warning, "queue_backlog", "The tasks start by themselves, one after another. Find out why the workers crashed, and make the program call Leave before it exits.", "%s %s", waits, first.Why)
 	case reason == workqueue.WaitAffinity:
 		e.reportOn(q.Name, Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
-	case q.LostTogether > 0: // the advice below would contradict that of checkLostTogether
+	case crashing && (q.Running > 0 || b.pooled):
+		e.reportOn(q.Name, Warning, "queue_backlog", "First find out why tasks keep losing their workers, because running more at once may make that worse.", "%s", waits)
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
 		action := "Raise that limit in the program or as 'clatter queues set --help' describes, or submit less."
 		if q.Overridden {

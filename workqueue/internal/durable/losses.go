@@ -9,7 +9,7 @@ import (
 // checkLosses logs the remedy if tasks of the queue keep losing their workers together. An assignment is only
 // the occasion to ask, because its counts include outages, and the task with the most losses may still wait.
 func (d *Queue) checkLosses(tasks []command.Assigned) {
-	lostTwice := func(t command.Assigned) bool { return t.Lost >= 2 && !t.Cleared }
+	lostTwice := func(t command.Assigned) bool { return t.Lost >= 2 && (!t.Cleared || len(t.Checkpoint) > 0) }
 	if !slices.ContainsFunc(tasks, lostTwice) || d.checkingLosses.Swap(true) {
 		return
 	}

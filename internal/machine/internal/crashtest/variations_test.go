@@ -107,3 +107,21 @@ func TestTasksAreReportedFromTheirThirdSharedLossAtEveryVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestDeathsEndTheReportOnlyIfTheyEndTheCrashes(t *testing.T) {
+	t.Parallel()
+	checked := 0
+	loop := scenario{workers: 4, jobs: heavy(30, 2*minute), fits: 2, warmUp: minute, onStart: func(f *fleet) {
+		if f.dead > 1 && f.now < hour { // older deaths do not count
+			checked++
+			require.Positive(t, f.lostTogether(), "after %d crashes", f.crashes)
+		}
+	}}
+	loop.run(version.Newest, 1, 0)
+	require.Greater(t, checked, 10)
+
+	culprit, last := named("1 at 30s, endless"), uint64(0)
+	culprit.onStart = func(f *fleet) { last = f.lostTogether() }
+	culprit.run(version.Newest, 1, 0)
+	require.Zero(t, last)
+}

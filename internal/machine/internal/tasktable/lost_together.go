@@ -1,6 +1,10 @@
 package tasktable
 
-import "github.com/clatter-go/clatter/internal/machine/internal/table"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
 // No rule cures a worker that runs more tasks than its memory holds, so queries count the tasks that were
 // lost together for an operator. The count is derived from what each cluster version stores anyway.
@@ -11,21 +15,52 @@ const (
 	reportSample   = 256           // tasks of one list, or backlogs of one heap, that a query examines
 )
 
-// lostTogether reports whether the task counts for QueueStats.LostTogether.
+// recentLosses counts the lost workers of the last hour that no other failure has followed. Unlike
+// task.crashes, it includes outages, and no rule resets it. It is 0 at version 1, which stores no failures.
+func (x *task) recentLosses(now moment) (n int) {
+	if !x.hasLog() {
+		return 0
+	}
+	for _, f := range slices.Backward(x.more.log.failures) {
+		if f.Err != textLost || table.SubWall(now.wall, f.At) > reportedFor {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+func (x *task) hasLog() bool { return x.more != nil && x.more.log != nil }
+
+// lostTogether reports whether a ready or running task counts for QueueStats.LostTogether.
 func (x *task) lostTogether(now moment) bool {
-	if x.lost < reportedLosses || x.rank > lost {
+	if x.lost < reportedLosses {
 		return false
 	}
-	if x.more != nil && x.more.log != nil { // version 1 stores no time
-		if all := x.more.log.failures; len(all) > 0 && table.SubWall(now.wall, all[len(all)-1].At) > reportedFor {
-			return false
-		}
-	}
-	// Below version 5, a task outlives three losses only if the first was shared, and so was not charged.
-	if l := x.losses(); l != nil && !l.uncharged {
+	switch l, recent := x.losses(), x.recentLosses(now); {
+	case recent == 0 && x.hasLog():
+		return false
+	case recent >= reportedLosses && len(x.more.checkpoint) > 0: // each new checkpoint resets task.crashes
+		return true
+	case l != nil && !l.uncharged:
 		return l.shared && x.crashes >= reportedLosses
 	}
+	// The first loss was shared, and so was not charged. Below version 5, the task would otherwise be dead.
 	return x.crashes >= reportedLosses-1
+}
+
+// countVictims counts the tasks that have recently died of shared losses, if there are several. Each such
+// death excuses the other tasks, so with a backlog the dead ones are often the only sign that the crashes go on.
+func (q *queue) countVictims(now moment) (n uint64) {
+	for x, i := q.letters.Last, 0; x != nil && i < reportSample; x, i = x.mates.Prev, i+1 {
+		if x.lost > reportedLosses && x.recentLosses(now) > 0 { // a task that ran alone dies sooner
+			n++
+		}
+	}
+	if n == 1 { // it has probably crashed its workers by itself
+		return 0
+	}
+	return n
 }
 
 func (l *taskList) countLostTogether(now moment) (n uint64) {

@@ -79,6 +79,7 @@ func (q *queue) stats(now moment) command.QueueStats {
 		Groups:       q.groups,
 		OverdueCrons: q.overdueCrons(now.wall),
 		Oldest:       q.oldestKeyed(now),
+		LostTogether: q.countVictims(now),
 	}
 	if !q.deadApart {
 		s.Settings.DeadRetention = s.Settings.Retention
