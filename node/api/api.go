@@ -126,7 +126,7 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	h.serving, h.stopServing = context.WithCancel(context.Background())
 	stopTokens := h.useTokens(tokens)
 	detach := host.Hooks.Metrics.Attach(h.collect)
-	part := &attach.Part{BeginLeave: h.deregisterAll, Drain: h.drain, Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
+	part := &attach.Part{BeginLeave: h.deregisterAll, Drain: h.drain, Leave: h.leave, Describe: h.describeProblems, Close: sync.OnceFunc(func() {
 		h.stopServing()
 		stopTokens()
 		h.keeper.Close() // the catalogue closes with the node

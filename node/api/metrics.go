@@ -19,12 +19,14 @@ const (
 	unauthenticated problem = iota
 	atLimit
 	expired
+	hung
 )
 
 var problemKinds = [...]struct{ name, log string }{
 	unauthenticated: {operator.APIUnauthenticated, "an API caller could not be authenticated"},
 	atLimit:         {operator.APILimit, "an API caller is at its limit"},
 	expired:         {operator.APIExpired, "an API caller stopped renewing its session"},
+	hung:            {operator.APIHung, "an API worker is stuck in a handler whose attempt has ended: restart it, and update a client of 0.5.0 or older"},
 }
 
 const (
@@ -55,7 +57,9 @@ func (h *Handler) note(p problem, c *caller, detail string) {
 	}
 }
 
-func (p *problems) describe(d *operator.Details) {
+func (h *Handler) describeProblems(d *operator.Details) {
+	h.describeHung(d)
+	p := &h.problems
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, s := range p.seen {

@@ -19,6 +19,7 @@ const defaultLease = time.Minute
 // reservation is a task that a caller works on.
 type reservation struct {
 	task    *workqueue.Reservation[payload]
+	queue   string
 	lease   time.Duration
 	began   time.Time
 	watch   sync.Once
@@ -65,6 +66,7 @@ func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTas
 	if err = cmp.Or(err, checkLease(req.LeaseMs)); err != nil {
 		return nil, err
 	}
+	s.abandoned.Store(nil)
 	limit := waitLimit(req.WaitMs)
 	req.WaitMs = nil // a repeat may wait for another time
 	var id string
@@ -97,7 +99,7 @@ func (s *callerSession) reserve(ctx context.Context, req *pb.ReserveTaskRequest)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	defer context.AfterFunc(s.cluster.Context(), cancel)()
-	r := &reservation{lease: cmp.Or(fromMillis(req.LeaseMs), defaultLease), decided: make(chan struct{})}
+	r := &reservation{queue: req.Queue, lease: cmp.Or(fromMillis(req.LeaseMs), defaultLease), decided: make(chan struct{})}
 	r.task, err = q.Reserve(callctx.WithAttemptTimeout(ctx, fromMillis(req.TimeoutMs)), r.lease)
 	r.began = time.Now()
 	return r, err
@@ -135,6 +137,9 @@ func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id s
 		return
 	}
 	finished, settle := r.giveUp(cause)
+	if finished == (digest{}) && (errors.Is(cause, workqueue.ErrTimeout) || errors.Is(cause, workqueue.ErrCancelled)) {
+		s.abandoned.Store(&abandonedTask{queue: r.queue, id: r.task.ID, at: time.Now()})
+	}
 	if err := settle(ctx); s.cluster.Valid() { // otherwise the caller may still rely on it; see windDown
 		s.retire(id, finished, err)
 	}
@@ -174,6 +179,9 @@ func (h *Handler) finishTask(ctx context.Context, c *caller, req *pb.FinishTaskR
 		return nil, err
 	}
 	s, r, err := findGrant[*reservation](h, c, req.Reservation)
+	if s != nil {
+		s.abandoned.Store(nil)
+	}
 	if errors.Is(err, errGrantEnded) {
 		if e := s.retired(req.Reservation); e != nil && (e.lost != nil || e.finished != digest{}) {
 			return &pb.Empty{}, cmp.Or(checkSameFinish(e.finished, sum), e.lost)

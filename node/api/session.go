@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/session"
@@ -49,6 +50,8 @@ type callerSession struct {
 
 	locking     context.Context // ends when the node is leaving and the session has no task
 	stopLocking context.CancelFunc
+
+	abandoned atomic.Pointer[abandonedTask] // nil once the caller asks for a task or finishes one
 
 	mu        sync.Mutex
 	heard     time.Time
@@ -127,6 +130,7 @@ func (h *Handler) renewSession(_ context.Context, c *caller, req *pb.SessionRequ
 	if err != nil {
 		return nil, err
 	}
+	s.noteIfHung()
 	return s.describe(c), nil
 }
 

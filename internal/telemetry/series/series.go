@@ -82,7 +82,7 @@ var Families = [count]Family{
 	APIRequests: {"clatter_api_requests_total", "Calls of this node's API that have ended.", []string{"method", "outcome"}, false},
 	APIOpen:     {"clatter_api_open", "What callers of this node's API have open.", []string{"kind"}, false},
 	APIBytes:    {"clatter_api_bytes", "What the large messages of this node's API hold of their memory budgets.", []string{"kind"}, false},
-	APIProblems: {"clatter_api_problems_total", "API calls without credentials or beyond a limit, and sessions that expired in use.", []string{"kind"}, false},
+	APIProblems: {"clatter_api_problems_total", "API calls without credentials or beyond a limit, sessions that expired in use, and hung workers.", []string{"kind"}, false},
 
 	TwoPhaseInDoubt:     {"clatter_twophase_in_doubt", "Prepared branches that this recoverer cannot finish.", []string{"coordinator", "participant"}, true},
 	TwoPhaseLost:        {"clatter_twophase_lost", "Branches of committed transactions that have not committed and never will.", []string{"coordinator", "participant"}, true},

@@ -30,11 +30,19 @@ type attempts struct {
 	deadPercent int
 
 	lostTogether int
+
+	hungWorkers int      // of the API
+	hungOn      []string // their agents
 }
 
 func (e *examination) attemptsByQueue() map[string]attempts {
 	all := map[string]attempts{}
 	for _, v := range e.views {
+		for queue, n := range v.HungWorkers {
+			a := all[queue]
+			a.hungWorkers, a.hungOn = a.hungWorkers+n, append(a.hungOn, display.Name(v.name))
+			all[queue] = a
+		}
 		for _, own := range v.Attempts {
 			a := all[own.Queue]
 			if own.Failing >= longStreak {
@@ -101,6 +109,11 @@ func (e *examination) checkLostTogether(queue string, a attempts) {
 
 func (e *examination) checkFailing(queue string, a attempts) {
 	switch {
+	case a.hungWorkers > 0: // retries do not help, but take further workers
+		e.reportOn(a.subject, Warning, "queue_workers_hung", "The log there names the workers and their tasks. Restart those workers, and fix the handler. "+
+			"Update a Python or Node.js client of 0.5.0 or older, because it never replaces a hung handler.",
+			"Queue %s has %s stuck in a handler whose attempt has ended, on %s. Such a worker takes no further task.",
+			display.Quote(queue), display.Count(a.hungWorkers, "API worker"), strings.Join(a.hungOn[:min(len(a.hungOn), maxRepeats)], ", "))
 	case a.retrying > 0:
 		severity := Note
 		if a.retrying >= manyRetries || len(a.failing) > 0 {

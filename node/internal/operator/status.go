@@ -50,7 +50,8 @@ type Details struct {
 	// Certificates has the certificates in use, under the same names.
 	Certificates map[string]conffile.Validity `json:"certificates,omitempty"`
 
-	API []APIProblem `json:"api,omitempty"`
+	API         []APIProblem   `json:"api,omitempty"`
+	HungWorkers map[string]int `json:"hung_workers,omitempty"` // of the API, by queue
 
 	Attempts []Attempts `json:"attempts,omitempty"` // only with CheckReady
 }
@@ -95,6 +96,7 @@ const (
 	APIUnauthenticated = "unauthenticated"
 	APILimit           = "limit"
 	APIExpired         = "expired"
+	APIHung            = "hung"
 )
 
 // APIProblem is something that has recently happened to a caller of a node's API.
