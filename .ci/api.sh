@@ -1,14 +1,14 @@
-# Sourced by .ci/run and .ci/long: checks the API's generated code and the clients in other languages, and runs those against agents.
+# Sourced by .ci/run, .ci/long, .ci/release and .ci/client-types: checks the API's generated code and the clients in other languages, and runs those against agents.
 
 # conda-forge also supplies Python, with mypy, and Node.js, because Debian's is too old for ESLint.
 need_api_tools() {
-	local packages=(buf=1.66.0 grpcurl=1.9.3 mypy=2.3.0 nodejs=22 python=3.11 ruff=0.16.9) missing=() tool dir
+	local packages=(buf=1.66.0 grpcurl=1.9.3 hatchling=1.27.0 mypy=2.3.0 nodejs=22 pip python=3.11 ruff=0.16.9) missing=() tool dir
 	dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-api-tools-$(cksum <<<"${packages[*]}" | cut -d' ' -f1)
 	if [ ! -x "$dir/bin/mypy" ] && command -v micromamba >/dev/null; then
 		micromamba create -y -q -p "$dir" --override-channels -c conda-forge "${packages[@]}"
 	fi
 	PATH=$dir/bin:$PATH
-	for tool in buf grpcurl mypy npm python3 ruff; do
+	for tool in buf grpcurl hatchling mypy npm python3 ruff; do
 		command -v $tool >/dev/null || fail "$tool is missing: install micromamba, or put these in PATH: ${packages[*]}"
 	done
 	for tool in curl openssl; do
@@ -43,14 +43,37 @@ lint_clients() (
 	node_modules/.bin/tsc
 )
 
+need_node_modules() {
+	cp internal/test/external/clients/package{,-lock}.json "$tmp"
+	env -C "$tmp" npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
+}
+
+# client_types prints the TypeScript declarations of clatter.mjs.
+client_types() {
+	cp examples/clients/clatter.mjs internal/test/external/clients/tsconfig{,.types}.json "$tmp"
+	env -C "$tmp" node_modules/.bin/tsc -p tsconfig.types.json >&2
+	echo '// Code generated from clatter.mjs by .ci/client-types. DO NOT EDIT.'
+	cat "$tmp/types/clatter.d.mts"
+}
+
+# pack_clients TREE DIR builds the wheel and the npm tarball of a source tree into a directory.
+pack_clients() {
+	cp -r "$1/examples/clients" "$tmp/packed"
+	cp "$1/LICENSE" "$tmp/packed"
+	env -C "$tmp/packed" hatchling build --target wheel --directory "$2"
+	env -C "$tmp/packed" npm pack --silent --offline --no-update-notifier --pack-destination "$2"
+}
+
 step_api() {
 	local clients=internal/test/external/clients
 	need_api_tools
 	need_nginx
 	env -C node/api/clatterv1 buf generate --output "$tmp"
 	diff -u node/api/clatterv1/clatter.pb.go "$tmp/clatter.pb.go" || fail "the generated code is outdated: run go generate ./node/api/..."
-	cp $clients/package{,-lock}.json "$tmp"
-	env -C "$tmp" npm ci --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier
+	need_node_modules
 	lint_clients $clients
-	NODE_PATH=$tmp/node_modules go -C $clients test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 . # the tests mostly wait
+	client_types >"$tmp/generated"
+	diff -u examples/clients/clatter.d.mts "$tmp/generated" || fail "the declarations are outdated: run .ci/client-types"
+	pack_clients . "$tmp/packages"
+	CLIENT_PACKAGES=$tmp/packages NODE_PATH=$tmp/node_modules go -C $clients test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 . # the tests mostly wait
 }

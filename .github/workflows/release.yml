@@ -24,6 +24,9 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # published files must not depend on what other runs have stored
+      - uses: mamba-org/setup-micromamba@v2 # installs the tools that pack the clients
+        with:
+          init-shell: none
       - run: .ci/release --build "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:

@@ -132,10 +132,14 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
+func (l language) source(t *testing.T) string {
+	return readFile(t, "../../../../examples/clients/clatter"+l.extension)
+}
+
 // program returns the command for a program beside a copy of the client, as a user would install it.
 // Each fault replaces a piece of that copy.
 func (l language) program(t *testing.T, source string, faults map[string]string, args ...string) *exec.Cmd {
-	client := readFile(t, "../../../../examples/clients/clatter"+l.extension)
+	client := l.source(t)
 	for correct, faulty := range faults {
 		require.Equal(t, 1, strings.Count(client, correct), "the place for a fault: %s", correct)
 		client = strings.Replace(client, correct, faulty, 1)

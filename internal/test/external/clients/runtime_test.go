@@ -10,13 +10,14 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
+var scriptSetup = map[string]string{
+	"py": "import clatter, os, signal, sys, threading, time\nclient = clatter.Client(sys.argv[1], ttl=600)\n",
+	"js": "import { Client } from './clatter.mjs';\nconst client = new Client([process.argv[2]], { ttlMs: 600000 });\n",
+}
+
 // script runs code that has a client of the agent.
 func (l language) script(t *testing.T, a agent, code string) (*proc.Process, func() string) {
-	setup := map[string]string{
-		"py": "import clatter, os, signal, sys, threading, time\nclient = clatter.Client(sys.argv[1], ttl=600)\n",
-		"js": "import { Client } from './clatter.mjs';\nconst client = new Client([process.argv[2]], { ttlMs: 600000 });\n",
-	}
-	return launch(t, l.program(t, setup[l.name]+code, nil, "http://"+a.API))
+	return launch(t, l.program(t, scriptSetup[l.name]+code, nil, "http://"+a.API))
 }
 
 func TestAForkedChildLeavesItsParentsLockAndTaskAlone(t *testing.T) {
@@ -166,4 +167,17 @@ await client.submit('q', 1); await client.submit('q', 2); console.log(String(Mat
 		}[l.name], nil, "https://"+a.API, cert+".pem"))
 		require.Equal(t, "2", next())
 	})
+}
+
+func TestAPythonErrorCrossesAProcessPool(t *testing.T) {
+	t.Parallel()
+	_, next := languages[0].script(t, startAgent(t), `
+from concurrent.futures import ProcessPoolExecutor
+def read():
+    client.call("Get", key="missing")
+if __name__ == "__main__":
+    with ProcessPoolExecutor(1) as pool:
+        error = pool.submit(read).exception()
+    print(error.reason, error.outcome, str(error).count("not-found: "))`)
+	require.Equal(t, "not-found not-applied 1", next())
 }

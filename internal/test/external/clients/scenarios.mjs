@@ -1,7 +1,9 @@
-// scenarios.mjs AGENT is the Node.js worker of scenarios_test.go.
+// scenarios.mjs AGENT [QUEUE=MAX_HUNG]... is the Node.js worker of scenarios_test.go, or of hung_test.go.
+import { setTimeout as sleep } from 'node:timers/promises';
 import * as clatter from './clatter.mjs';
 
-const client = new clatter.Client([process.argv[2]], { ttlMs: 600_000 });
+const [agent, ...queues] = process.argv.slice(2);
+const client = new clatter.Client([agent], { ttlMs: queues.length > 0 ? 0 : 600_000 });
 
 /** @param {clatter.Task} task */
 async function handle(task) {
@@ -9,6 +11,10 @@ async function handle(task) {
   const act = task.payload;
   if (act === 'fail') throw new Error('planned');
   if (act === 'dead') throw new clatter.Dead('planned \ud800');
+  if (act === 'exit') throw undefined; // nothing can catch process.exit
+  if (act === 'abort') AbortSignal.abort().throwIfAborted();
+  if (act === 'odd') throw Object.create(null);
+  while (act === 'hang' && (await client.call('GetCounter', { name: 'released' })).value === '0') await sleep(500);
   if (act === 'discard') throw new clatter.Discard('planned');
   if (act === 'snooze' && run < 3) throw new clatter.Snooze(10);
   if (act === 'finish') await task.call('FinishTask', { reservation: task.id, dead: 'planned' });
@@ -24,4 +30,7 @@ async function handle(task) {
   return 'ok';
 }
 
-await Promise.all([client.work('timed', handle, { timeoutMs: 1000 }), client.work('plain', handle), client.work('plain', handle)]);
+for (const [queue, limit] of queues.map((arg) => arg.split('='))) {
+  void client.work(queue, handle, limit ? { max_hung: Number(limit) } : {});
+}
+await Promise.all([client.work('timed', handle, { timeout_ms: 1000 }), client.work('plain', handle), client.work('plain', handle)]);

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -32,6 +33,9 @@ type scenario struct {
 var scenarios = []scenario{
 	{claim: "a return completes the task", state: "done", result: "ok", runs: 1},
 	{claim: "an error is retried", act: "fail", state: "dead", err: "planned", runs: 2},
+	{claim: "an exit fails only the attempt", act: "exit", queue: "timed", state: "dead", runs: 2},
+	{claim: "a cancellation inside the handler fails only the attempt", act: "abort", state: "dead", runs: 2},
+	{claim: "throwing what is no error fails only the attempt", act: "odd", state: "dead", runs: 2},
 	{claim: "Dead is not retried", act: "dead", state: "dead", err: "planned", runs: 1},
 	{claim: "Discard is not retried", act: "discard", state: "discarded", err: "planned", runs: 1},
 	{claim: "Snooze uses no attempt", act: "snooze", state: "done", result: "ok", runs: 3},
@@ -61,6 +65,16 @@ func goHandler(working context.Context, n *node.Node) workqueue.Handler[string] 
 			return planned
 		case act == "dead", act == "finish":
 			return workqueue.Dead(planned)
+		case act == "exit":
+			runtime.Goexit()
+		case act == "abort":
+			return context.Canceled
+		case act == "odd":
+			panic(struct{}{})
+		case act == "hang":
+			for released := int64(0); released == 0 && pause(working, 200*time.Millisecond); {
+				released, _ = n.Counter("released").Get(working)
+			}
 		case act == "discard":
 			return workqueue.Discard(planned)
 		case act == "snooze" && run < 3:

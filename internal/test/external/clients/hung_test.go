@@ -1,0 +1,184 @@
+package clients
+
+import (
+	"cmp"
+	"context"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// hang is a queue with one worker, whose handler ignores all reasons to stop until the test releases it.
+type hang struct {
+	queue       string
+	timeout     time.Duration
+	cancel      bool
+	concurrency int
+	maxHung     string // the default if it is empty
+	tasks       int    // that hang; 1 by default
+
+	replaced bool // the next task runs meanwhile
+}
+
+var hangs = []hang{
+	{queue: "timed-out", timeout: time.Second, replaced: true},
+	{queue: "cancelled", cancel: true, replaced: true},
+	{queue: "slow"},
+	{queue: "slow-within-its-timeout", timeout: time.Hour},
+	{queue: "concurrency-1", timeout: time.Second, concurrency: 1},
+	{queue: "turned-off", timeout: time.Second, maxHung: "0"},
+	{queue: "at-the-limit", timeout: time.Second, maxHung: "1", tasks: 2},
+	{queue: "timed-out-twice", timeout: time.Second, tasks: 2, replaced: true},
+}
+
+func TestWorkersOfAllLanguagesReplaceOnlyHandlersThatHang(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		a := startAgent(t)
+		args := []string{"http://" + a.API}
+		for _, h := range hangs {
+			args = append(args, h.queue+"="+h.maxHung)
+		}
+		p, _ := launch(t, l.program(t, readFile(t, "scenarios"+l.extension), nil, args...))
+		runHangs(t, join(t, a), hangs, func(hang, *workqueue.Queue[string]) {})
+		require.Regexp(t, `hangs.* takes the next task`, p.Stderr.String())
+		require.Regexp(t, `hangs.* blocks its worker`, p.Stderr.String())
+		require.NoError(t, p.Stop(syscall.SIGTERM))
+	})
+	t.Run("go", func(t *testing.T) {
+		t.Parallel()
+		ctx, n := t.Context(), join(t, startAgent(t))
+		var workers sync.WaitGroup
+		t.Cleanup(workers.Wait)
+		fixedLimit := slices.DeleteFunc(slices.Clone(hangs), func(h hang) bool { return h.maxHung == "1" })
+		runHangs(t, n, fixedLimit, func(h hang, q *workqueue.Queue[string]) {
+			size := 2
+			if h.maxHung == "0" {
+				size = 1
+			}
+			workers.Go(func() { _ = q.Handle(ctx, goHandler(ctx, n), workqueue.Workers{N: size}) })
+			if size == 2 && h.concurrency == 0 { // a single worker is never replaced, so the second one is kept busy
+				startHanging(limited(t), t, n, q)
+			}
+		})
+	})
+}
+
+func runsOf(ctx context.Context, t *testing.T, n *node.Node, id workqueue.TaskID) int64 {
+	runs, err := n.Counter(string(id)).Get(ctx)
+	require.NoError(t, err)
+	return runs
+}
+
+func startHanging(ctx context.Context, t *testing.T, n *node.Node, q *workqueue.Queue[string], opts ...workqueue.TaskOption) workqueue.TaskID {
+	id, err := q.Submit(ctx, "hang", opts...)
+	require.NoError(t, err)
+	for runsOf(ctx, t, n, id) == 0 {
+		pause(ctx, 50*time.Millisecond)
+	}
+	return id
+}
+
+func runHangs(t *testing.T, n *node.Node, hangs []hang, startWorker func(hang, *workqueue.Queue[string])) {
+	ctx, queues, next := limited(t), stringQueues{}, map[string]workqueue.TaskID{}
+	for _, h := range hangs {
+		q, err := workqueue.Open[string](n, h.queue, workqueue.Config{Concurrency: h.concurrency})
+		require.NoError(t, err)
+		queues[h.queue] = q
+		startWorker(h, q)
+		opts := []workqueue.TaskOption{workqueue.MaxAttempts(1)}
+		if h.timeout > 0 {
+			opts = append(opts, workqueue.Timeout(h.timeout))
+		}
+		id := startHanging(ctx, t, n, q, opts...)
+		if h.cancel {
+			require.NoError(t, q.Cancel(ctx, id, "a test"))
+		}
+		for range cmp.Or(h.tasks, 1) - 1 {
+			_, err = q.Submit(ctx, "hang", opts...)
+			require.NoError(t, err)
+		}
+		next[h.queue], err = q.Submit(ctx, "")
+		require.NoError(t, err)
+	}
+	awaitNext := func(h hang) {
+		scenario{claim: h.queue, state: "done", result: "ok"}.requireEnd(ctx, t, queues[h.queue], next[h.queue])
+	}
+	for _, h := range hangs {
+		if h.replaced {
+			awaitNext(h)
+		}
+	}
+	pause(ctx, 3*time.Second) // the others began earlier, but may lag by a renewal
+	for _, h := range hangs {
+		require.Equal(t, h.replaced, runsOf(ctx, t, n, next[h.queue]) > 0, h.queue)
+	}
+	_, err := n.Counter("released").Add(ctx, 1)
+	require.NoError(t, err)
+	for _, h := range hangs {
+		awaitNext(h)
+	}
+}
+
+func TestAPythonHandlerThatReturnsLateWaitsForItsStandIn(t *testing.T) {
+	t.Parallel()
+	_, next := languages[0].script(t, startAgent(t), `
+second = threading.Event()
+def handle(task):
+    print(task.payload, "main" if threading.current_thread() is threading.main_thread() else "stand-in")
+    if task.payload == 1:
+        second.wait()
+    if task.payload == 2:
+        second.set()
+        time.sleep(2)
+        print("2 ends")
+for n in 1, 2, 3:
+    client.submit("q", n, timeoutMs=1000, maxAttempts=1)
+clatter.Client(sys.argv[1]).work("q", handle)`)
+	require.Equal(t, []string{"1 main", "2 stand-in", "2 ends", "3 main"}, []string{next(), next(), next(), next()})
+}
+
+// hangingWorker has the default TTL, and hangs in the first of its two tasks.
+var hangingWorker = map[string]string{
+	"py": `
+for n in 1, 2:
+    client.submit("q", n, timeoutMs=1000, maxAttempts=1)
+clatter.Client(sys.argv[1]).work("q", lambda task: time.sleep(3600) if task.payload == 1 else print("next"))`,
+	"js": `
+for (const n of [1, 2]) await client.submit('q', n, { timeoutMs: 1000, maxAttempts: 1 });
+await new Client([process.argv[2]]).work('q', (task) => task.payload === 1 ? new Promise(() => setInterval(() => {}, 1000)) : console.log('next'));`,
+}
+
+func TestAReplacedHandlerDoesNotOutlastSIGTERM(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		p, next := l.script(t, startAgent(t), hangingWorker[l.name])
+		require.Equal(t, "next", next())
+		require.ErrorContains(t, p.Stop(syscall.SIGTERM), "terminated")
+	})
+}
+
+func TestDoctorReportsTheHungWorkerOfAReleasedClientUntilItIsGone(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		ctx, a := limited(t), startAgent(t)
+		released, err := exec.CommandContext(ctx, "git", "show", "069f6e0c:examples/clients/clatter"+l.extension).Output()
+		require.NoError(t, err)
+		p, _ := launch(t, l.program(t, scriptSetup[l.name]+hangingWorker[l.name], map[string]string{l.source(t): string(released)}, "http://"+a.API))
+		awaitReport := func(want bool) {
+			for strings.Contains(run(t, clatter, "doctor", "--addr", a.Addr), `Queue "q" has 1 API worker stuck`) != want {
+				require.True(t, pause(ctx, time.Second), "doctor has not changed its report")
+			}
+		}
+		require.NoError(t, a.process.Await("update a client of 0.5.0 or older"))
+		awaitReport(true)
+		p.Kill()
+		awaitReport(false)
+	})
+}

@@ -1,0 +1,103 @@
+package clients
+
+import (
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// drainingWorker finishes its task once it is closing, in a program that would otherwise run forever.
+var drainingWorker = map[string]string{
+	"py": `
+def handle(task):
+    print("started")
+    while not task.closing:
+        task.sleep(0.05)
+    print("finished")
+client.submit("q", 1)
+client.work("q", handle)
+time.sleep(3600)`,
+	"js": `
+setInterval(() => {}, 1000);
+await client.submit('q', 1);
+await client.work('q', async (task) => {
+  console.log('started');
+  while (!task.closing) await task.sleep(50);
+  console.log('finished');
+});`,
+}
+
+func TestSIGTERMDrainsAWorkerBesideALibrarysHook(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		for name, hook := range map[string]map[string]string{
+			"py": {
+				"chains": `previous = signal.signal(signal.SIGTERM, lambda *args: previous(*args))`,
+				"raises": `previous = signal.signal(signal.SIGTERM, lambda n, _: (signal.signal(n, previous), signal.raise_signal(n)))`,
+			},
+			"js": {
+				"signal-exit":     `(await import('node:module')).createRequire(import.meta.url)('signal-exit').onExit(() => console.log('exits'));`,
+				"raises if alone": `process.once('SIGTERM', () => process.listenerCount('SIGTERM') || process.kill(process.pid, 'SIGTERM'));`,
+				"raises later":    `process.once('SIGTERM', () => setTimeout(() => process.kill(process.pid), 100));`,
+			},
+		}[l.name] {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				p, next := l.script(t, startAgent(t), hook+drainingWorker[l.name])
+				require.Equal(t, "started", next())
+				require.Regexp(t, "terminated|status 143", p.Stop(syscall.SIGTERM))
+				require.Equal(t, "finished", next())
+			})
+		}
+	})
+}
+
+func TestAProgramThatClosesItsClientOnSIGTERMDecidesWhenToExit(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		p, next := l.script(t, startAgent(t), map[string]string{
+			"py": `
+previous = signal.signal(signal.SIGTERM, lambda *args: (previous(*args), client.close()))
+client.submit("q", 1); client.work("q", lambda _: print("up")); time.sleep(7)`,
+			"js": `
+(await import('node:module')).createRequire(import.meta.url)('signal-exit').onExit(() => {});
+process.on('SIGTERM', () => client.close());
+await client.submit('q', 1); await client.work('q', () => console.log('up')); setTimeout(() => {}, 7000);`,
+		}[l.name])
+		require.Equal(t, "up", next())
+		require.NoError(t, p.Stop(syscall.SIGTERM))
+	})
+}
+
+func TestAPythonSignalHandlerCanStillEndTheProgramDuringATask(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t)
+	for raised, end := range map[string]string{"SystemExit(7)": "status 7", "KeyboardInterrupt": "interrupt", "BaseException": "status 1"} {
+		p, next := languages[0].script(t, a, `
+def stop(*_):
+    raise `+raised+`
+def handle(task):
+    print("up")
+    while True:
+        time.sleep(0.05)
+signal.signal(signal.SIGTERM, stop)
+client.submit("q", 1); client.work("q", handle)`)
+		require.Equal(t, "up", next())
+		require.ErrorContains(t, p.Stop(syscall.SIGTERM), end)
+	}
+}
+
+func TestSIGTERMDrainsAndEndsProcess1(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		printPID := map[string]string{"py": "print(os.getpid())", "js": "console.log(String(process.pid));"}
+		cmd := l.program(t, scriptSetup[l.name]+printPID[l.name]+drainingWorker[l.name], nil, "http://"+startAgent(t).API)
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWPID,
+			UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+		}
+		p, next := launch(t, cmd)
+		require.Equal(t, []string{"1", "started"}, []string{next(), next()})
+		require.ErrorContains(t, p.Stop(syscall.SIGTERM), "status 143")
+		require.Equal(t, "finished", next())
+	})
+}
