@@ -24,7 +24,7 @@ type abandonedTask struct {
 func (s *callerSession) hungWith() *abandonedTask {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t := s.abandoned.Load(); t != nil && s.heard.Sub(t.at) > s.cluster.TTL() {
+	if t := s.abandoned.Load(); t != nil && s.reserving.Load() == 0 && s.heard.Sub(t.at) > s.cluster.TTL() {
 		return t
 	}
 	return nil

@@ -66,7 +66,9 @@ func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTas
 	if err = cmp.Or(err, checkLease(req.LeaseMs)); err != nil {
 		return nil, err
 	}
-	s.abandoned.Store(nil)
+	s.reserving.Add(1)
+	defer s.reserving.Add(-1)
+	defer s.abandoned.Store(nil)
 	limit := waitLimit(req.WaitMs)
 	req.WaitMs = nil // a repeat may wait for another time
 	var id string

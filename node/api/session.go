@@ -52,6 +52,7 @@ type callerSession struct {
 	stopLocking context.CancelFunc
 
 	abandoned atomic.Pointer[abandonedTask] // nil once the caller asks for a task or finishes one
+	reserving atomic.Int32                  // calls of ReserveTask
 
 	mu        sync.Mutex
 	heard     time.Time
