@@ -178,11 +178,12 @@ declare class Transport {
     constructor(agents: string[], { token, tls, log }: Options);
     /**
      * Sends a request until it succeeds or cannot. A session's requests name its agent.
-     * @param {string} method @param {Message} fields @param {{agent?: string, signal?: AbortSignal}} options
+     * @param {string} method @param {Message} fields @param {{agent?: string, signal?: AbortSignal, deadline?: number}} options
      */
-    repeat(method: string, fields: Message, { agent: only, signal }?: {
+    repeat(method: string, fields: Message, { agent: only, signal, deadline }?: {
         agent?: string;
         signal?: AbortSignal;
+        deadline?: number;
     }): Promise<{
         agent: string;
         answer: Message;

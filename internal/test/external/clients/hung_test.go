@@ -146,6 +146,25 @@ clatter.Client(sys.argv[1]).work("q", handle)`)
 	require.Equal(t, []string{"1 main", "2 stand-in", "2 ends", "3 main"}, []string{next(), next(), next(), next()})
 }
 
+func TestAPythonStandInPausesIfTheHandlerNeedsItsOwnThread(t *testing.T) {
+	t.Parallel()
+	p, next := languages[0].script(t, startAgent(t), `
+failed = threading.Event()
+def handle(task):
+    if threading.current_thread() is not threading.main_thread():
+        failed.set()
+        raise RuntimeError("another thread")
+    if task.payload == 1:
+        failed.wait()
+        time.sleep(1)
+    print(task.payload)
+for n in 1, 2, 3:
+    client.submit("q", n, timeoutMs=1000, maxAttempts=1)
+clatter.Client(sys.argv[1]).work("q", handle)`)
+	require.Equal(t, []string{"1", "3"}, []string{next(), next()})
+	require.NoError(t, p.Await("set max_hung=0"))
+}
+
 // hangingWorker has the default TTL, and hangs in the first of its two tasks.
 var hangingWorker = map[string]string{
 	"py": `

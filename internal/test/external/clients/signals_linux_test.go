@@ -18,6 +18,7 @@ def handle(task):
     print("finished")
 client.submit("q", 1)
 client.work("q", handle)
+print("returned")
 time.sleep(3600)`,
 	"js": `
 setInterval(() => {}, 1000);
@@ -26,7 +27,8 @@ await client.work('q', async (task) => {
   console.log('started');
   while (!task.closing) await task.sleep(50);
   console.log('finished');
-});`,
+});
+console.log('returned');`,
 }
 
 func TestSIGTERMDrainsAWorkerBesideALibrarysHook(t *testing.T) {
@@ -39,26 +41,29 @@ func TestSIGTERMDrainsAWorkerBesideALibrarysHook(t *testing.T) {
 			"js": {
 				"signal-exit":     `(await import('node:module')).createRequire(import.meta.url)('signal-exit').onExit(() => console.log('exits'));`,
 				"raises if alone": `process.once('SIGTERM', () => process.listenerCount('SIGTERM') || process.kill(process.pid, 'SIGTERM'));`,
-				"raises later":    `process.once('SIGTERM', () => setTimeout(() => process.kill(process.pid), 100));`,
 			},
 		}[l.name] {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				p, next := l.script(t, startAgent(t), hook+drainingWorker[l.name])
 				require.Equal(t, "started", next())
-				require.Regexp(t, "terminated|status 143", p.Stop(syscall.SIGTERM))
-				require.Equal(t, "finished", next())
+				require.NoError(t, p.Signal(syscall.SIGTERM))
+				require.Equal(t, []string{"finished", "returned"}, []string{next(), next()})
+				if name != "chains" { // which leaves the exit to the program
+					require.ErrorContains(t, p.Wait(), "terminated")
+				}
 			})
 		}
 	})
 }
 
-func TestAProgramThatClosesItsClientOnSIGTERMDecidesWhenToExit(t *testing.T) {
+func TestAProgramThatHandlesSIGTERMDecidesWhenToExit(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		p, next := l.script(t, startAgent(t), map[string]string{
 			"py": `
-previous = signal.signal(signal.SIGTERM, lambda *args: (previous(*args), client.close()))
-client.submit("q", 1); client.work("q", lambda _: print("up")); time.sleep(7)`,
+previous = signal.signal(signal.SIGTERM, lambda *args: previous(*args))
+client.submit("q", 1); client.work("q", lambda _: print("up"))
+with client.lock("cleanup") as hold: hold.sleep(7)`,
 			"js": `
 (await import('node:module')).createRequire(import.meta.url)('signal-exit').onExit(() => {});
 process.on('SIGTERM', () => client.close());
@@ -100,4 +105,12 @@ func TestSIGTERMDrainsAndEndsProcess1(t *testing.T) {
 		require.ErrorContains(t, p.Stop(syscall.SIGTERM), "status 143")
 		require.Equal(t, "finished", next())
 	})
+}
+
+func TestANodeProgramCanStillKillItselfAfterItsCleanup(t *testing.T) {
+	t.Parallel()
+	p, next := languages[1].script(t, startAgent(t), `process.once('SIGTERM', () => setTimeout(() => process.kill(process.pid), 100));`+drainingWorker["js"])
+	require.Equal(t, "started", next())
+	require.ErrorContains(t, p.Stop(syscall.SIGTERM), "terminated")
+	require.NotContains(t, p.Stdout.String(), "finished")
 }
