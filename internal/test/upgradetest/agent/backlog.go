@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"log"
 	"strconv"
-	"sync/atomic"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/node"
@@ -51,7 +51,9 @@ func backlogCommand(ctx context.Context, n *node.Node, command, arg string) (str
 		}
 		return number(countConsecutive(ctx, ticks))
 	case "hold": // four workers whose tasks never end
-		go func() { log.Print(tasks.Handle(context.WithoutCancel(ctx), hold, workqueue.Workers{N: 4, Drain: time.Millisecond})) }()
+		go func() {
+			log.Print(tasks.Handle(context.WithoutCancel(ctx), hold, workqueue.Workers{N: 4, Drain: time.Millisecond}))
+		}()
 		return "null", nil
 	case "held":
 		return number(held.Load(), nil)
