@@ -61,8 +61,8 @@ type bootstrapHold struct {
 // announced nothing may be about to name one, because nodes of the first release join gossip
 // before they read their directory. It may also never run consensus, so that wait is bounded.
 func (h *bootstrapHold) reason(peers []config.Peer, now time.Time) error {
-	if i := slices.IndexFunc(peers, func(p config.Peer) bool { return p.Cluster != 0 && !p.Dead }); i >= 0 {
-		return fmt.Errorf("%s belongs to a cluster, and this node has not been able to join it yet", peers[i].Name)
+	if err := clusterInSight(peers); err != nil {
+		return err
 	}
 	i := slices.IndexFunc(peers, func(p config.Peer) bool { return p.RaftID == 0 && !p.Dead })
 	if i < 0 {
@@ -76,6 +76,23 @@ func (h *bootstrapHold) reason(peers []config.Peer, now time.Time) error {
 		return fmt.Errorf("%s has not announced yet whether it belongs to a cluster", peers[i].Name)
 	}
 	return nil
+}
+
+// clusterInSight returns an error if a living peer belongs to a cluster.
+func clusterInSight(peers []config.Peer) error {
+	if i := slices.IndexFunc(peers, func(p config.Peer) bool { return p.Cluster != 0 && !p.Dead }); i >= 0 {
+		return fmt.Errorf("%s belongs to a cluster, and this node has not been able to join it yet", peers[i].Name)
+	}
+	return nil
+}
+
+// refusal returns why this node takes no part in another node's proposal, or nil. The proposer has made the same
+// check, but gossip adds peers one at a time, so it may have seen enough candidates before the member of a cluster.
+func (f *Bootstrapper) refusal() error {
+	if f.Genesis() != nil { // the answer tells the proposer of the decision
+		return nil
+	}
+	return clusterInSight(f.withoutOrphans(f.cfg.Roster.Peers()))
 }
 
 // callHold is how long a call from a member of a cluster holds the bootstrap. It outlasts a round of gossip's

@@ -49,13 +49,13 @@ func pledge(disk *vfs.Mem) (said pledged) {
 	g := &founding.Genesis{Cluster: "test", Voters: []founding.Identity{f.rules.Self}}
 	for round := uint64(1); round <= 3; round++ {
 		m := founding.Prepare{Ballot: founding.Ballot{Round: round, ID: 5}, Digest: f.rules.Digest()}
-		if _, err := f.reply(func(s founding.State) (founding.State, founding.Reply) { return s.OnPrepare(&f.rules, m) }); err != nil {
+		if _, err := f.answer(func(s founding.State) (founding.State, founding.Reply) { return s.OnPrepare(&f.rules, m) }); err != nil {
 			return said
 		}
 		said.id, said.promised = f.id.RaftID, m.Ballot
 	}
 	m := founding.Accept{Ballot: founding.Ballot{Round: 4, ID: 5}, Digest: f.rules.Digest(), Value: g}
-	if _, err := f.reply(func(s founding.State) (founding.State, founding.Reply) { return s.OnAccept(&f.rules, m) }); err != nil {
+	if _, err := f.answer(func(s founding.State) (founding.State, founding.Reply) { return s.OnAccept(&f.rules, m) }); err != nil {
 		return said
 	}
 	said.promised, said.voted = m.Ballot, true
