@@ -68,3 +68,38 @@ func TestASlowDiskShowsEverywhereAndCostsNoLock(t *testing.T) {
 		require.True(t, h.Valid())
 	})
 }
+
+func TestABusyLeaderHandsOverOnlyToAVoterWhoseDiskIsNoWorse(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		delay, idleSync, otherSyncs time.Duration
+		handsOver                   bool
+	}{
+		"a slow disk":                     {80 * ms, 1800 * ms, 0, false},
+		"a slow disk, a very busy leader": {500 * ms, 1800 * ms, 0, false},
+		"a healthy disk":                  {80 * ms, 20 * ms, 0, true},
+		"equally slow disks":              {80 * ms, 300 * ms, 300 * ms, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newLoadedCluster(t, 3)
+				leader := c.Index(c.WaitLeader(t.Context()))
+				idle, other := (leader+1)%3, (leader+2)%3
+				h, err := c.Node(3).Mutex("m").Lock(t.Context())
+				require.NoError(t, err)
+				slowSyncs(c.Disk(idle), tc.idleSync)
+				slowSyncs(c.Disk(leader), tc.otherSyncs)
+				slowSyncs(c.Disk(other), tc.otherSyncs)
+				time.Sleep(6 * time.Second)
+				c.loads[leader].Set(tc.delay)
+				c.loads[other].Set(tc.delay)
+				time.Sleep(20 * time.Second)
+				require.Equal(t, tc.handsOver, strings.Contains(c.logs[leader].String(), "short of CPU, which slows"))
+				require.Equal(t, tc.handsOver, c.Index(c.WaitLeader(t.Context())) == idle)
+				require.True(t, h.Valid())
+			})
+		})
+	}
+}

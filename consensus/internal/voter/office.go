@@ -88,6 +88,7 @@ func (v *Voter) tick(n int) {
 		}
 	}
 	v.noteSlowDisk()
+	v.reportSyncTime()
 	v.publish()
 }
 
@@ -170,7 +171,7 @@ func (v *Voter) followers(view *view) {
 		heard := live && at > l.since[id]+uint64(v.pace.Election)
 		pulse, answered := l.pulse[id]
 		prompt := answered && !p.IsLearner && l.ticks-pulse <= uint64(v.pace.Election/2)
-		view.group[id] = standing{match: p.Match, active: live, heard: heard, prompt: prompt, delay: delay, reportsDelay: reported, fasterDisk: l.rep.FasterDisk(id)}
+		view.group[id] = standing{match: p.Match, active: live, heard: heard, prompt: prompt, delay: delay, reportsDelay: reported, fasterDisk: l.rep.FasterDisk(id), slowerDisk: l.rep.SlowerDisk(id)}
 		if live && id != v.id && !p.IsLearner {
 			view.peerDelay = max(view.peerDelay, delay)
 			// It may have synced more than we have, because all disks write at the same time.

@@ -161,6 +161,12 @@ func (s *stall) typical() time.Duration {
 	return s.syncs.typical()
 }
 
+func (s *stall) newest() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.syncs.newest()
+}
+
 // excuse leaves out a time in which the loop did not run although it was to: the whole process
 // stood still, and nobody was there to ask the disk or to hear it.
 func (s *stall) excuse(d time.Duration) {

@@ -32,6 +32,16 @@ func (s *syncTimes) typical() time.Duration {
 	return sorted[len(sorted)/2]
 }
 
+// newest returns the duration of the last sync, however long ago that was.
+func (s *syncTimes) newest() time.Duration { return s.latest[(s.next+len(s.latest)-1)%len(s.latest)] }
+
+// reportSyncTime tells the replica the longest of the typical, the last and the present sync. One slow sync counts,
+// because it only postpones a handover to this node until the next one. The loop calls it.
+func (v *Voter) reportSyncTime() {
+	took := max(v.stall.typical(), v.stall.newest(), v.stall.age())
+	v.loop.rep.SyncTime(uint64(took), took >= lag.SlowDisk)
+}
+
 // SyncTime returns how long a write and sync of the log typically takes. While the disk hangs, it is
 // the age of the sync in progress.
 func (v *Voter) SyncTime() time.Duration {

@@ -33,9 +33,11 @@ type lateness struct {
 	tick     uint64 // ns
 	election int    // ticks
 
-	own   uint64  // this process's scheduling delay in ns
-	timer unheard // since Raft last reset the election timer of this follower or candidate
-	peers map[uint64]*peerDelay
+	own      uint64 // this process's scheduling delay in ns
+	sync     uint64 // see Replica.SyncTime
+	slowDisk bool
+	timer    unheard // since Raft last reset the election timer of this follower or candidate
+	peers    map[uint64]*peerDelay
 }
 
 // unheard counts the ticks since something was heard.
@@ -47,7 +49,8 @@ type unheard struct {
 type peerDelay struct {
 	unheard
 	delay    uint64
-	reported bool // false for a build that reports no delay
+	sync     uint64 // ns; 0 unless its disk is slow
+	reported bool   // false for a build that reports no delay
 }
 
 // Late reports the scheduling delay of this process in ns, and how many ticks the shell has skipped
@@ -66,6 +69,18 @@ func (r *Replica) PeerDelay(id uint64) (delay uint64, reported bool) {
 		return 0, false
 	}
 	return p.delay, p.reported
+}
+
+// SyncTime reports how many ns this replica's disk takes for a sync. It applies until the next call. The time of a
+// slow disk reaches the leader with each answer to a heartbeat.
+func (r *Replica) SyncTime(took uint64, slow bool) { r.late.sync, r.late.slowDisk = took, slow }
+
+// SlowerDisk reports whether a peer would be a worse leader because of its disk: it is slow and takes twice as
+// long as this replica's, or so long that its election could outlast the leases. It relies on the peer's report,
+// because a busy leader cannot tell a slow disk from a distant peer or from its own delay.
+func (r *Replica) SlowerDisk(id uint64) bool {
+	p := r.late.peers[id]
+	return p != nil && p.sync > min(2*r.late.sync, safeLatency)
 }
 
 func (l *lateness) count(given, passed int) {
@@ -152,11 +167,14 @@ func carriesDelay(t raftpb.MessageType) bool {
 	return t == raftpb.MsgHeartbeatResp || t == raftpb.MsgPreVoteResp || t == raftpb.MsgVoteResp
 }
 
-// sent notes an outgoing message, and adds this process's delay to an answer.
+// sent notes an outgoing message, and adds this process's delay and slow sync to an answer.
 func (l *lateness) sent(m *raftpb.Message) {
 	t := m.GetType()
 	if carriesDelay(t) {
 		m.RejectHint = new(l.own + 1)
+	}
+	if t == raftpb.MsgHeartbeatResp && l.slowDisk {
+		m.LogTerm = new(l.sync)
 	}
 	if t == raftpb.MsgPreVote || t == raftpb.MsgVote || t == raftpb.MsgVoteResp && !m.GetReject() {
 		l.timer = unheard{}
@@ -180,6 +198,9 @@ func (l *lateness) received(m *raftpb.Message, term uint64) {
 		p.unheard = unheard{}
 		if hint := m.GetRejectHint(); carriesDelay(t) {
 			p.delay, p.reported = min(max(hint, 1)-1, MaxDelay), hint > 0
+		}
+		if t == raftpb.MsgHeartbeatResp {
+			p.sync = m.GetLogTerm()
 		}
 	}
 }

@@ -31,11 +31,11 @@ func doubled(pause time.Duration, times int) time.Duration {
 }
 
 // handOverIfLate hands the leadership of a busy process to a voter that waits at most half as long for a
-// processor. The leader's typical delay is compared with the others' current one, which is no
-// shorter, so equal loads move nothing.
+// processor, and whose disk is not slower. The leader's typical delay is compared with the others' current
+// one, which is no shorter, so equal loads move nothing.
 func (p *Pilot) handOverIfLate(v *View) Step {
 	prompt := slices.DeleteFunc(v.voters(), func(s Seat) bool {
-		return s.ID == v.Self || !s.Active || !s.ReportsDelay || s.Delay > v.Delay/2 || !v.staying(s)
+		return s.ID == v.Self || !s.Active || s.SlowerDisk || !s.ReportsDelay || s.Delay > v.Delay/2 || !v.staying(s)
 	})
 	since(&p.late, v.Delay >= lateLeader && len(prompt) > 0, v.Now)
 	if p.late < 0 || v.Now-p.late < lateFor {

@@ -113,7 +113,7 @@ func (p *Pilot) transfer(v *View, rest []Seat, why string) Step {
 		return Step{Why: why + ": no other voter can lead (wait until one has caught up)"}
 	}
 	to := slices.MaxFunc(rest, func(a, b Seat) int {
-		return cmp.Or(side(v.staying(a))-side(v.staying(b)), cmp.Compare(a.Match, b.Match), cmp.Compare(b.ID, a.ID))
+		return cmp.Or(side(v.staying(a))-side(v.staying(b)), side(b.SlowerDisk)-side(a.SlowerDisk), cmp.Compare(a.Match, b.Match), cmp.Compare(b.ID, a.ID))
 	})
 	p.handed = max(v.Now, 1) // 0 says that it never was
 	return Step{Kind: Transfer, In: []uint64{to.ID}, Why: why + ": the leadership is transferred first"}
