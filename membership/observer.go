@@ -9,7 +9,6 @@ import (
 	"io"
 	"log"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -32,8 +31,8 @@ const otherCluster = "membership: a seed belongs to another cluster of the same 
 // Observe returns a List that shows the members without becoming one. It is for clients and tools:
 // no member learns of it, so it causes no events, and it may end in any way without being missed.
 //
-// The List copies the view of one member, and changes to another when that one stops answering. If
-// none answers, all are shown as failed. It does not list this node. Its Note, Zone and Labels reach
+// The List copies the view of one member, and changes to another when that one stops answering, or knows no
+// leader while another does. If none answers, all are shown as failed. It does not list this node. Its Note, Zone and Labels reach
 // nobody, and Leave is the same as Close. The seed "lan://" is refused. Behind a member of
 // build level 1, Member.Since is zero until the member changes.
 //
@@ -57,6 +56,7 @@ func Observe(ctx context.Context, cfg Config) (*List, error) {
 		seeker: seeker{list: l, sources: sources, pace: tunings[cfg.Pace]},
 		wire:   cfg.Transport, met: map[netip.AddrPort]string{},
 	}
+	o.hedge = wait.Backoff{First: min(2*o.seeker.pace.patience, maxHedge), Max: maxHedge}
 	l.port.expects = o.meet
 	c := l.conf
 	c.ProbeInterval, c.PushPullInterval, c.GossipNodes = 0, 0, 0
@@ -84,6 +84,9 @@ type observer struct {
 	// only a guess, and its socket may reach both.
 	anyVersion bool
 
+	hedge wait.Backoff // between a search's dials from new ports
+	led   bool         // a leader has been listed; only scout uses it
+
 	mu       sync.Mutex                // guards what follows
 	met      map[netip.AddrPort]string // who answered at an address, until exchange takes it
 	gossiped []*entry                  // the table that the last exchange brought
@@ -108,57 +111,20 @@ func (o *observer) run(ctx context.Context, tried func()) {
 	for ctx.Err() == nil {
 		followed := false
 		for from := range o.search(ctx) {
-			if followed = o.follow(ctx, from, tried); followed {
+			if followed = o.followBest(ctx, from, tried); followed {
 				break
 			}
 		}
 		if followed {
 			retry.Reset()
+			o.hedge.Reset()
 		} else {
 			o.seeker.list.change((*roster).failAll)
 			o.seeker.list.port.foreign.explain(ctx, o.wire)
 			tried()
 		}
-		retry.Sleep(ctx)
+		wait.Sleep(ctx, jittered(retry.Next()))
 	}
-}
-
-// search calls seeds and known members at once, and yields those that answer, the fastest first.
-func (o *observer) search(ctx context.Context) func(func(informant) bool) {
-	l := o.seeker.list
-	own := l.self.Addr
-	if o.anyVersion {
-		own = netip.AddrPort{}
-	}
-	seeds, _ := askAll(ctx, o.seeker.sources, own) // SeedError has the problems
-	o.anyVersion = o.anyVersion || len(seeds) == 0 && len(l.Peers()) == 0
-	o.seeker.reportSeeds()
-	l.setSeeds(seeds, time.Time{})
-	var known []netip.AddrPort
-	for _, p := range l.Peers() {
-		if !slices.Contains(seeds, p.Addr) {
-			known = append(known, p.Addr)
-		}
-	}
-	targets := slices.DeleteFunc(append(someOf(seeds, maxTries), someOf(known, maxJoins)...), func(a netip.AddrPort) bool { return a == l.self.Addr })
-	answers := make(chan informant, len(targets))
-	for _, addr := range targets {
-		l.tasks.Go(func() { answers <- o.exchange(addr) })
-	}
-	return func(yield func(informant) bool) {
-		for range targets {
-			if from := <-answers; from.name != "" && !yield(from) {
-				return
-			}
-		}
-	}
-}
-
-func someOf(addrs []netip.AddrPort, n int) (some []netip.AddrPort) {
-	for _, i := range rand.Perm(len(addrs))[:min(n, len(addrs))] {
-		some = append(some, addrs[i])
-	}
-	return some
 }
 
 // exchange connects to addr and fetches its table. The informant has no name if nobody answers.
@@ -174,6 +140,24 @@ func (o *observer) exchange(addr netip.AddrPort) informant {
 		return informant{}
 	}
 	return informant{name, addr}
+}
+
+// followBest is follow, but changes to each better informant that scout finds meanwhile.
+func (o *observer) followBest(ctx context.Context, from informant, mirrored func()) (followed bool) {
+	for from.name != "" {
+		following, stop := context.WithCancel(ctx)
+		better := make(chan informant, 1)
+		o.seeker.list.tasks.Go(func() {
+			better <- o.scout(following)
+			stop()
+		})
+		if o.follow(following, from, mirrored) {
+			followed = true
+		}
+		stop()
+		from = <-better
+	}
+	return followed
 }
 
 // follow mirrors the roster of from for as long as it answers, and reports whether it ever did.
@@ -198,9 +182,10 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 		default:
 			members, known = decodeListing(b), binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(b))
 		}
-		if !o.mirror(from.name, members) {
+		if !o.inOwnCluster(from.name, members) {
 			return followed
 		}
+		o.seeker.list.change(func(r *roster, now time.Time) []Event { return r.mirror(members, now) })
 		followed = true
 		mirrored()
 		wait.Sleep(ctx, pause)
@@ -208,22 +193,23 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 	return followed
 }
 
-// mirror applies the list of a member, unless that member is not in the cluster that this node has found.
-// It warns of a member that is in another one.
-func (o *observer) mirror(from string, members []*entry) bool {
+// inOwnCluster reports whether the member from, which has listed members, is in the cluster that this node has
+// found, if any. A member of another one is logged, and recorded as a stranger.
+func (o *observer) inOwnCluster(from string, members []*entry) bool {
 	l := o.seeker.list
 	i := slices.IndexFunc(members, func(e *entry) bool { return e.name == from })
 	if i < 0 {
 		return false
 	}
-	if own, theirs := l.cluster(), members[i].meta.note.Cluster; own != 0 && theirs != own {
-		if theirs != 0 {
-			l.logs.say(line{level: slog.LevelWarn, text: otherCluster, attrs: []slog.Attr{slog.String("seed", display.Name(from))}, rare: true})
-		}
-		return false
+	own, theirs := l.cluster(), members[i].meta.note.Cluster
+	if own == 0 || theirs == own {
+		return true
 	}
-	l.change(func(r *roster, now time.Time) []Event { return r.mirror(members, now) })
-	return true
+	if theirs != 0 {
+		l.logs.say(line{level: slog.LevelWarn, text: otherCluster, attrs: []slog.Attr{slog.String("seed", display.Name(from))}, rare: true})
+		l.observeStranger(members[i])
+	}
+	return false
 }
 
 func (o *observer) takeGossiped() (members []*entry) {

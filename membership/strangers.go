@@ -71,6 +71,15 @@ func (l *List) exclude(s sight, now time.Time) error {
 		s.name, s.addr, known.meta.note.Cluster, own)
 }
 
+// observeStranger records a seed of an observer for [List.Strangers]. The record has no boot, so it never shuts out a
+// process: the observer's own cluster may return with the same names, boots and addresses.
+func (l *List) observeStranger(e *entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.makeRoomForStranger()
+	l.strangers[process{incarnation{name: e.name}, e.addr}] = stranger{meta: e.meta, first: time.Now(), last: time.Now()}
+}
+
 // makeRoomForStranger forgets the stranger that was heard of least recently if the table is
 // full. l.mu is held.
 func (l *List) makeRoomForStranger() {

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/quic-go/quic-go"
@@ -21,12 +20,9 @@ import (
 )
 
 const (
-	maxRelays       = 16
 	maxGossipQueued = 64 // packets to one peer
 	unusedGossip    = 2 * time.Minute
 )
-
-var errNoRelay = errors.New("no node has been reached that could relay")
 
 // dialOverTCP makes a QUIC connection in a new tunnel. name is "" for whichever node is at addr.
 func (t *Transport) dialOverTCP(ctx context.Context, addr netip.AddrPort, name string, config *tls.Config, p purpose) (*quic.Conn, error) {
@@ -35,7 +31,7 @@ func (t *Transport) dialOverTCP(ctx context.Context, addr netip.AddrPort, name s
 	if t.cfg.TCP.Relayed && name != "" {
 		c, err = t.openRelayed(ctx, name)
 	} else if c, err = t.openTunnel(ctx, addr, tunnel.RequestQUIC, ""); err == nil && t.cfg.TCP.Relayed {
-		t.tcp.queueRelay(addr)
+		t.tcp.rankRelay(addr, true)
 	}
 	if err != nil {
 		return nil, err
@@ -61,34 +57,6 @@ func (t *Transport) dialOn(ctx context.Context, socket net.PacketConn, addr neti
 		return nil, ErrClosed
 	}
 	return conn, err
-}
-
-// openRelayed opens a tunnel to a member through the first relay that can reach it.
-func (t *Transport) openRelayed(ctx context.Context, name string) (c *tunnel.Conn, err error) {
-	err = errNoRelay
-	for _, relay := range t.tcp.knownRelays() {
-		if c, err = t.openTunnel(ctx, relay, tunnel.RequestQUIC, name); err == nil {
-			break
-		}
-		if t.tcp.queueRelay(relay); ctx.Err() != nil {
-			break
-		}
-	}
-	return c, err
-}
-
-func (s *tunnels) knownRelays() []netip.AddrPort {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.relays)
-}
-
-// queueRelay makes addr the last relay to be tried.
-func (s *tunnels) queueRelay(addr netip.AddrPort) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	others := slices.DeleteFunc(s.relays, func(a netip.AddrPort) bool { return a == addr })
-	s.relays = append(others[:min(len(others), maxRelays-1)], addr)
 }
 
 // sourceAddr returns the IP address of the node's socket with port 0, so that all of a node's traffic

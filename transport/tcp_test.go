@@ -133,3 +133,22 @@ func TestALargeTransferFollowsAForwardedPort(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+func TestADialPassesSilentRelaysAndRemembersTheOneThatWorks(t *testing.T) {
+	t.Parallel()
+	book := &pages{}
+	relay := start(t, tcpConfig(t, "relay", false), book)
+	start(t, tcpConfig(t, "member", false), book)
+	cfg := config(loopback(t), "cli", 1)
+	cfg.TCP = TCP{Dial: true, Relayed: true}
+	cli := start(t, cfg, book)
+	cli.tcp.rankRelay(relay.Self().Addr, true)
+	for range 2 {
+		silent, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, silent.Close()) })
+		cli.tcp.rankRelay(netip.MustParseAddrPort(silent.Addr().String()), true)
+	}
+	require.NoError(t, cli.Probe(t.Context(), "member"))
+	require.Equal(t, relay.Self().Addr, cli.tcp.knownRelays()[0])
+}
