@@ -126,6 +126,10 @@ const (
 	// QuerySchedule reads the schedule After of the queue Name. Body is a CronAnswer. A build of
 	// level 1 answers Unknown. Without After, N is the highest CronRecord.Stamp in the cluster.
 	QuerySchedule QueryKind = 60
+
+	// QueryRunners is QuerySchedule with only those runners that have lately renewed a session. Below cluster
+	// version 6 the answer is Unknown.
+	QueryRunners QueryKind = 61
 )
 
 // Query is a read of the state. It changes nothing and needs no session.

@@ -267,6 +267,8 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		return m.counters.query(q)
 	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks, command.QueryNewestTasks, command.QueryQueues, command.QuerySchedule:
 		return m.tasks.Query(q, m.clock, m.wall)
+	case command.QueryRunners:
+		return m.queryRunners(q)
 	case command.QueryHistory:
 		return m.history.query(q, m.LastRev)
 	case command.QuerySummary:

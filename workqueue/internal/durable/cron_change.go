@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/fnv"
 	"maps"
@@ -128,12 +129,41 @@ func (d *Queue) upgradeCrons() error {
 	return err
 }
 
-// abandoned reports whether no other node that runs the definition in force is alive.
-func (t *timetable) abandoned() bool {
+// abandoned reports whether no other node that runs the definition in force is alive. Gossip decides that for
+// members. It does not list light clients, so their sessions decide for them.
+func (t *timetable) abandoned() (bool, error) {
 	e := t.durable.engine
-	return !slices.ContainsFunc(e.Peers.List(), func(p executor.Peer) bool {
-		return p.Alive && p.Name != e.Self && slices.Contains(t.record.Runners, command.CronRunner{Node: p.Name, Boot: p.Boot})
-	})
+	members := map[string]bool{e.Self: true}
+	for _, p := range e.Peers.List() {
+		if p.Alive && p.Name != e.Self && slices.Contains(t.record.Runners, command.CronRunner{Node: p.Name, Boot: p.Boot}) {
+			return false, nil
+		}
+		members[p.Name] = true
+	}
+	noMember := func(r command.CronRunner) bool { return !members[r.Node] }
+	if !slices.ContainsFunc(t.record.Runners, noMember) {
+		return true, nil
+	}
+	alive, err := t.runnersWithSessions()
+	return !slices.ContainsFunc(alive, noMember), err
+}
+
+// runnersWithSessions returns none below cluster version 6, where an older voter may deny the query.
+func (t *timetable) runnersWithSessions() ([]command.CronRunner, error) {
+	ctx, cancel := t.begin(answerTime)
+	defer cancel()
+	ledger := t.durable.engine.Ledger
+	res, err := ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})
+	if err != nil || res.N < version.Sixth {
+		return nil, err
+	}
+	res, err = ledger.Query(ctx, &command.Query{Kind: command.QueryRunners, Name: t.durable.Name, After: t.name})
+	if err != nil {
+		return nil, err
+	}
+	var a command.CronAnswer
+	err = cmp.Or(refused(res), command.Decode(res.Body, &a))
+	return a.Runners, err
 }
 
 // standBy is the turn of a node whose definition is not in force. It puts its own back if that was
@@ -152,7 +182,11 @@ func (t *timetable) standBy() error {
 			since = time.Unix(0, t.record.Since) // the ticks that it missed while it was cut off count
 			break
 		}
-		if !t.abandoned() {
+		abandoned, err := t.abandoned()
+		if err != nil {
+			return err
+		}
+		if !abandoned {
 			if t.yielded.IsZero() {
 				t.log().Info("a schedule was registered with other arguments; this node stands by while the nodes that run those are alive")
 			}
