@@ -61,8 +61,8 @@ func (m *multicast) Send(b []byte) error {
 	return fmt.Errorf("%w; allow multicast to %v, %s", errors.Join(errs...), lanGroup, listInstead)
 }
 
-// open makes two sockets. What the one that listens to the group sends is not heard on this
-// machine, where there may be other nodes.
+// open makes a socket that sends and one that listens to the group. Both have the multicast
+// loopback on, because other nodes may run on this machine.
 func (m *multicast) open(first *net.Interface) (err error) {
 	if m.out == nil {
 		if m.out, err = net.ListenUDP("udp4", nil); err != nil {
@@ -78,6 +78,9 @@ func (m *multicast) open(first *net.Interface) (err error) {
 		m.in = nil
 		return err
 	}
+	// ListenMulticastUDP turns the loopback off, which Windows applies to the socket that receives. After a
+	// failure, the nodes of other machines are still heard.
+	_ = ipv4.NewPacketConn(m.in).SetMulticastLoopback(true)
 	close(m.opened)
 	return nil
 }

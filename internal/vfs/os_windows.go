@@ -21,6 +21,7 @@ var nativeShortages = []error{
 	windows.ERROR_NO_SYSTEM_RESOURCES, windows.ERROR_NONPAGED_SYSTEM_RESOURCES, windows.ERROR_PAGED_SYSTEM_RESOURCES,
 	windows.ERROR_WORKING_SET_QUOTA, windows.ERROR_PAGEFILE_QUOTA, windows.ERROR_COMMITMENT_LIMIT, windows.ERROR_NOT_ENOUGH_QUOTA,
 	windows.WSAEMFILE, windows.WSAENOBUFS,
+	errSharing, // another program, such as a virus scanner, has the file open for a while
 }
 
 func isFullNative(err error) bool {

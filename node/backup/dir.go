@@ -8,10 +8,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Dir is a [Store] in a directory that all nodes share, such as a Compose volume or a network mount.
@@ -41,7 +43,25 @@ func (d Dir) path(name string) (string, error) {
 
 // Put writes a temporary file, syncs it and renames it.
 func (d Dir) Put(ctx context.Context, name string, r io.Reader, size int64) error {
+	if runtime.GOOS == "windows" {
+		return d.write(ctx, name, r, size, pastReaders(ctx, os.Rename))
+	}
 	return d.write(ctx, name, r, size, os.Rename)
+}
+
+// pastReaders returns a function that repeats a rename for about a second. Windows refuses to replace a file
+// while another process reads it, as followers do with the claim.
+func pastReaders(ctx context.Context, rename func(from, to string) error) func(from, to string) error {
+	return func(from, to string) error {
+		retry := wait.Backoff{First: time.Millisecond, Max: time.Second}
+		for {
+			err := rename(from, to)
+			inUse := errors.Is(err, fs.ErrPermission) || vfs.IsShortage(err)
+			if !inUse || retry.Peek() == retry.Max || !retry.Sleep(ctx) {
+				return err
+			}
+		}
+	}
 }
 
 // PutIfAbsent writes a temporary file, syncs it and links it to its name. On a file system without hard
