@@ -101,7 +101,10 @@ func Reload(file *conffile.File[*tls.Config], files *conffile.Files, name string
 		if err := checkSuccessor(good.Load(), next); err != nil {
 			return err
 		}
-		good.Store(next)
+		if previous := good.Swap(next); distrusts(next, previous) {
+			log.Warn("the renewed authorities refuse the certificate that was in use, so peers that are not renewed yet cannot reconnect: "+
+				"renew all nodes now, or put both authorities into the file", "file", name)
+		}
 		return nil
 	}
 	file.Refresh(apply) // it may have been opened long ago
@@ -110,6 +113,12 @@ func Reload(file *conffile.File[*tls.Config], files *conffile.Files, name string
 		stopFile()
 		stopDates()
 	}
+}
+
+// distrusts reports whether the authorities of next refuse the certificate of previous, which its own accept.
+func distrusts(next, previous *tls.Config) bool {
+	mixed := &tls.Config{Certificates: previous.Certificates, RootCAs: next.RootCAs}
+	return !next.RootCAs.Equal(previous.RootCAs) && verify(previous, time.Now()) == nil && verify(mixed, time.Now()) != nil
 }
 
 // verify checks the certificate of c against its authorities at a time, for both ends of a connection.

@@ -249,3 +249,23 @@ func TestRefusedFilesStayRefusedWhenTheGoodCertificateExpires(t *testing.T) {
 		require.Contains(t, problemOf(t, c.Node(0)), "unknown authority")
 	})
 }
+
+func TestOnlyAnAuthorityThatIsReplacedInOneStepIsWarnedOf(t *testing.T) {
+	testsize.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		old, next := newAuthority(t, "old"), newAuthority(t, "next")
+		first, second := old.issue(t, "n0", 0, time.Hour), next.issue(t, "n0", 0, time.Hour)
+		v := newVolume(t, first)
+		var log logtest.Buffer
+		startPair(t, &log, v.config(t), newVolume(t, old.issue(t, "n1", 0, time.Hour)).config(t))
+		for _, step := range []files{first.trusting(old.pem + next.pem), second.trusting(old.pem + next.pem), second} {
+			v.publish(t, step)
+			time.Sleep(settle)
+		}
+		require.Zero(t, log.Count("authorities refuse"))
+
+		v.publish(t, first)
+		time.Sleep(3 * settle)
+		require.Equal(t, 1, log.Count("authorities refuse"))
+	})
+}
