@@ -19,7 +19,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One more failure stops the cluster {{ $labels.job }}.
-          description: Start the missing node or a new one.
+          description: Start the missing node or a new one. After scaling down, or if all voters run, 'clatter doctor' names the step.
 
       - alert: ClatterFrequentRaftElections
         expr: round(max by (job) (increase(clatter_raft_leader_changes_total[10m]))) > 3
@@ -62,7 +62,7 @@ groups:
           summary: 'The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for an fsync.'
           description: >-
             Check what else uses that disk, its I/O limits, and clatter_scheduling_delay_seconds, which adds to this time.
-            See docs/busy-hosts.md.
+            A voter whose disk hangs keeps its vote, and 'clatter doctor' says how to move that. See docs/busy-hosts.md.
 
       - alert: ClatterSchedulingDelay
         expr: quantile_over_time(0.5, clatter_scheduling_delay_seconds[2m]) >= 0.2
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has seen a second cluster of the same name, which may have granted the same locks.'
-          description: Run clatter doctor, and check Join and Cluster. See docs/forming.md.
+          description: Run clatter doctor, and check Join and Cluster. For a light client, read its /readyz. See docs/forming.md.
 
       - alert: ClatterCertificateExpiring
         expr: clatter_certificate_expiring == 1 and clatter_certificate_remaining_seconds > 0

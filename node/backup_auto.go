@@ -45,8 +45,8 @@ type BackupStatus struct {
 	// its claim with BackupConfig.Strict. Nodes other than the leader learn that within seconds.
 	Suspended string `json:"suspended,omitempty"`
 
-	// Conflict says that another cluster owns the folder, or that the folder has the state of a cluster that has
-	// paused or given way. It is otherwise "".
+	// Conflict says that another cluster owns the folder and what that risks, or that the folder has the state of a
+	// cluster that has paused or given way. It is otherwise "".
 	Conflict string `json:"conflict,omitempty"`
 }
 
@@ -61,6 +61,7 @@ func (n *Node) startBackups(cfg *Config, env seam.Env, keys [][]byte) {
 	n.backups = archive.Start(archive.Config{
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
 		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, Strict: b.Strict, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
+		RestoreManually: b.RestoreManually, NonVoter: cfg.NonVoter,
 		Cluster: n.cluster, Node: n.name, Secrets: n.secrets.Current, SpoolDir: diskPath(cfg, env),
 		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name),
 	})

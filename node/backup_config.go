@@ -43,6 +43,12 @@ type BackupConfig struct {
 	// encrypts, and all decrypt. It is read at Start, and never created.
 	KeyFile string
 
+	// RestoreManually makes a new cluster wait if the Store has a backup, instead of restoring it. Set it if
+	// the nodes have a Dir: empty directories may only be missing mounts, and the old cluster would serve
+	// again beside the restored one when they return. To allow the restore, stop all nodes and start them
+	// once without it. The leader's setting applies. Default false.
+	RestoreManually bool
+
 	// AllowOlder lets a new cluster restore an older backup if the newest is damaged or missing. The
 	// setting of its leader applies, so stop the nodes that wait before you start those that have it.
 	AllowOlder bool
@@ -52,8 +58,8 @@ type BackupConfig struct {
 
 	// Strict makes the cluster serve calls only while its claim in the Store is valid, which is for 12 s
 	// after each write. Two clusters that share the Store then never serve at the same time. In return,
-	// an outage of the Store is one of the cluster: calls wait, and leases end. Default false: the Store
-	// delays no call.
+	// an outage of the Store is one of the cluster: calls wait, and leases end. A node that may vote is not
+	// ready until it has been able to use the Store. Default false: the Store delays no call.
 	Strict bool
 }
 

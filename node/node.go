@@ -284,12 +284,23 @@ var ErrClusterConflict = errors.New("the directory is not of the cluster")
 // caught up with the log. A node that came back without its log has had its vote restored. A node
 // that starts without state while a voter is down waits until that voter is back or replaced, which
 // takes [Config].ReplaceAfter. If the only voter has no Dir, a node that may vote waits until a standby has
-// the state. Calls do not wait for any of this.
+// the state. With [BackupConfig].Strict, a node that may vote has been able to use the store. Calls do not wait
+// for any of this.
 func (n *Node) Ready(ctx context.Context) error {
-	if err := n.engine.Ready(ctx); err != nil {
+	if err := n.ready(ctx); err != nil {
 		return fmt.Errorf("node %s: %w", n.name, err)
 	}
 	return nil
+}
+
+func (n *Node) ready(ctx context.Context) error {
+	if err := n.engine.Ready(ctx); err != nil {
+		return err
+	}
+	if waited, err := n.backups.Ready(ctx); !waited || err != nil {
+		return err
+	}
+	return n.engine.Ready(ctx) // the node may have lost its quorum meanwhile, or been closed
 }
 
 // barred says why the nodes that this one was to join do not let it in, as far as they do not.

@@ -28,7 +28,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			answer.Attempts = operator.AttemptsOf(n.metrics)
 			ctx, cancel := context.WithTimeout(ctx, min(n.stretch(operator.ReadyWait), 2*operator.ReadyWait))
 			defer cancel()
-			if err := n.engine.Ready(ctx); err != nil {
+			if err := n.ready(ctx); err != nil {
 				answer.NotReady = err.Error()
 			}
 		}
@@ -47,6 +47,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		_, answer.SocketShortage = n.wire.Shortages()
 		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.Address.Text(), n.environment.Dir.Text(), cfg.TCP.String()
 		answer.Delay, answer.PeerDelays = n.schedulingDelay(), n.engine.PeerDelays()
+		answer.HasStore, answer.RestoreManually = cfg.Backups.Store != nil, cfg.Backups.RestoreManually
 		answer.MemoryBytes = cfg.MemoryBytes
 		if n.memory != nil {
 			answer.Memory = n.memory.Process()

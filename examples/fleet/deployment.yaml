@@ -17,7 +17,8 @@ kind: PersistentVolumeClaim
 metadata:
   name: fleet-backups
 spec:
-  accessModes: [ReadWriteMany]     # set a storageClassName that supports this, or use an S3 store
+  accessModes: [ReadWriteMany]     # set a storageClassName that supports this, or use an S3 store;
+                                   # on NFS, it needs the mountOptions noac and lookupcache=none
   resources: {requests: {storage: 5Gi}}
 ---
 apiVersion: policy/v1

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
@@ -36,6 +37,8 @@ type quorumReport struct {
 	voters    []string
 	standbys  []string
 	late      lag.Late // the voter with the longest scheduling delay; zero from older builds
+
+	seedReason string // see Engine.seedReason; "" from older builds
 }
 
 // describes reports whether r is a recent report about the leader that s names. r may be nil.
@@ -46,8 +49,10 @@ func (r *quorumReport) describes(s *Status) bool {
 // checkHealth keeps Status true on a node that does not lead, until ctx ends. It sends one small
 // request over the client's route to the leader every healthEvery, which touches neither the log
 // nor the disk. Without it an idle link would outlive its leader until the connection times out.
-// The request and its answer also tell the leader and this node of each other's scheduling delay.
+// The request and its answer also tell the leader and this node of each other's scheduling delay, and
+// this node why a new cluster waits for its first state.
 func (e *Engine) checkHealth(ctx context.Context) {
+	var waiting seedLog
 	for {
 		_, _, hintChanged := e.hint.Read()
 		if wait.Await(ctx, healthEvery, hintChanged, nil) {
@@ -63,6 +68,7 @@ func (e *Engine) checkHealth(ctx context.Context) {
 		}
 		if l := e.driver.RemoteLink(); l != nil {
 			e.checkLink(ctx, l)
+			waiting.note(e)
 		}
 	}
 }
@@ -121,11 +127,11 @@ func (e *Engine) answerHealth(_ context.Context, from transport.Peer, req []byte
 	e.delays.record(from.Name, slices.Contains(s.Voters, from.Name), time.Duration(delay))
 	late := e.firstHandDelay()
 	late.Voter = cmp.Or(late.Voter, e.cfg.Name)
-	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys, late: late}), nil
+	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys, late: late, seedReason: e.seedReason()}), nil
 }
 
-// appendQuorumReport writes term | tolerates | leader | voters | standbys, and if a voter is late,
-// its delay | its name. A name and a list have their length in front. Readers ignore appended bytes.
+// appendQuorumReport writes term | tolerates | leader | voters | standbys | a late voter's delay | its name | seed reason,
+// and leaves out the empty fields at the end. A text and a list have their length in front. Readers ignore appended bytes.
 func appendQuorumReport(b []byte, r *quorumReport) []byte {
 	b = binary.AppendUvarint(b, r.term)
 	b = binary.AppendUvarint(b, uint64(r.tolerates))
@@ -136,9 +142,12 @@ func appendQuorumReport(b []byte, r *quorumReport) []byte {
 			b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 		}
 	}
-	if r.late.Delay > 0 {
+	if r.late.Delay > 0 || r.seedReason != "" {
 		b = binary.AppendUvarint(b, uint64(r.late.Delay))
 		b = append(binary.AppendUvarint(b, uint64(len(r.late.Voter))), r.late.Voter...)
+	}
+	if r.seedReason != "" {
+		b = append(binary.AppendUvarint(b, uint64(len(r.seedReason))), r.seedReason...)
 	}
 	return b
 }
@@ -160,6 +169,9 @@ func readQuorumReport(b []byte) (*quorumReport, error) {
 	r.tolerates = int(tolerates)
 	if delay, voter := time.Duration(p.Uvarint()), p.Body(); !p.Bad && delay > 0 && len(voter) > 0 {
 		r.late = lag.Late{Voter: string(voter), Delay: delay}
+	}
+	if reason := p.Body(); !p.Bad {
+		r.seedReason = display.Text(string(reason))
 	}
 	return r, nil
 }

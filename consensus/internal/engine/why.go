@@ -33,6 +33,10 @@ func (e *Engine) why() error {
 			return fmt.Errorf("%w; %s", barred, why)
 		}
 	}
+	if others := e.strangerNames(); len(others) > 0 && e.onlyProcessBelongs() {
+		advice = "; another cluster of the same name answers instead (" + list(others) + "): check whether the old voters can return; " +
+			"if that cluster has replaced theirs, restart this node, but only once its backup is restored, which discards earlier writes"
+	}
 	if late := lag.Of(e); late.Noticeable() {
 		advice += "; " + late.String() + ": " + lag.Advice
 	}
@@ -94,16 +98,34 @@ func (e *Engine) missing() (why, advice string) {
 		return why, "; " + e.silenceAdvice() + " first; they have no data directories, so if they have stopped, " + anewAdvice
 	case logsLost:
 		return why, "; a majority of the voters must have the log, so check Dir and the mounts, and start them with their old data directories; " +
-			"keep all directories, and see node.Recover only if those are lost for good"
+			"keep all directories, and see node.Recover only if those are lost for good" + e.storeAdvice()
 	case e.knownSeats() == nil:
 		advice = "; start every stopped node with its data directory"
 	default:
 		advice = "; start them with their data directories, or see node.Recover if those are lost"
 	}
-	if e.cfg.Dir == "" && e.replica() == nil && e.driver.WasLinked() { // only this process ties it to their cluster
+	advice += e.storeAdvice()
+	if e.onlyProcessBelongs() {
 		advice += "; if a new cluster has replaced theirs, restart this node instead"
 	}
 	return why, advice
+}
+
+// onlyProcessBelongs reports whether a restart would free this node from its cluster, and lose nothing.
+func (e *Engine) onlyProcessBelongs() bool {
+	return e.cfg.Dir == "" && e.replica() == nil && e.driver.WasLinked()
+}
+
+// storeAdvice is the last resort for voters with directories, or "" if they cannot have a backup store. Any member
+// that keeps running would lead the empty directories back into the lost cluster.
+func (e *Engine) storeAdvice() string {
+	// A worker need not have the store of the voters.
+	g := e.founder.Genesis()
+	votersMayHaveOne := e.cfg.Seeded == "" && g != nil && g.Seeded
+	if e.backupStore.Load() == nil && !votersMayHaveOne {
+		return ""
+	}
+	return "; only if all directories are lost for good, stop every member, including workers, move the new directories aside, and start the nodes on the backup store"
 }
 
 // silenceAdvice says what to check before nodes that do not answer are taken for stopped.

@@ -158,6 +158,10 @@ var Rows = []Row{
 		Help: "`file` with the keys of automatic backups; the first encrypts, and all decrypt",
 	},
 	{
+		Field: "Backups.RestoreManually", Flag: "backup-restore-manually", Kind: boolean,
+		Help: "make a new cluster wait instead of restoring a backup; use it with --dir",
+	},
+	{
 		Field: "Backups.AllowOlder", Flag: "backup-allow-older", Kind: boolean,
 		Help: "restore an older backup if the newest is damaged or missing",
 	},

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/archive"
 )
 
 // backupViews returns the nodes that use a backup store.
@@ -26,6 +27,24 @@ func (e *examination) restorer() *nodeView {
 		}
 	}
 	return nil
+}
+
+// restoreAdvice is for the node that restorer returns.
+func restoreAdvice(v *nodeView) string {
+	if strings.Contains(v.Backups.Err, "RestoreManually") {
+		return "Check Dir and the mounts, and bring the old data directories back: stop these nodes, move their new directories aside, and start them on the old ones. " +
+			"Only if those are gone for good, stop all nodes, and start them once without Backups.RestoreManually (--backup-restore-manually)."
+	}
+	return "Read the log of that node, and delete no files from the store. The cluster continues by itself once the cause is fixed."
+}
+
+// storeAdvice is the last resort for voters that have lost their directories, or "" without a backup store.
+func (e *examination) storeAdvice() string {
+	if !slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.HasStore }) {
+		return ""
+	}
+	return " Only if all directories are lost for good, stop every member, including workers, move the new directories aside, and start the nodes on the backup store, " +
+		"once without Backups.RestoreManually."
 }
 
 // suspension says why a strict or paused cluster serves no calls, or returns "".
@@ -57,6 +76,21 @@ func (e *examination) conflict() string {
 		}
 	}
 	return ""
+}
+
+// conflictAdvice is for the text that conflict returns.
+func (e *examination) conflictAdvice(why string) string {
+	if strings.HasSuffix(why, archive.RiskOutdated) {
+		return "The store has the newer state, so keep all its files. Stop the programs that write to this cluster, and run " + e.saveBackup() + ". " +
+			"Then stop all its nodes, and move their directories aside. Let them join the later cluster or, if that is gone for good, " +
+			"start them once without Backups.RestoreManually to restore its backup."
+	}
+	advice := "Keep the nodes running, and inspect those backups first. "
+	if strings.HasSuffix(why, archive.RiskInMemory) {
+		advice = "Keep the nodes running, because a restart would restore the other state. Run " + e.saveBackup() + ", and inspect those backups. "
+	}
+	return advice + "If their cluster has stopped for good and you do not want its state, move them out of the folder, with any earlier generations of theirs. " +
+		"After a recovery from a file, move the whole old folder away."
 }
 
 // restoring asks the leader, after a wait under ctx has timed out, whether a restore is the cause.
@@ -103,9 +137,7 @@ func (e *examination) checkBackups() {
 		}
 	}
 	if why := e.conflict(); why != "" {
-		e.report(Warning, "backup_conflict", "Keep the nodes running, and inspect those backups first. "+
-			"If their cluster has stopped for good and you do not want its state, move them out of the folder. After a recovery from a file, move the whole old folder away.",
-			"Two clusters have used the backup store: %s.", sensitive(why))
+		e.report(Warning, "backup_conflict", e.conflictAdvice(why), "Two clusters have used the backup store: %s.", sensitive(why))
 	}
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld
@@ -122,5 +154,17 @@ func (e *examination) checkBackups() {
 	if len(without) > 0 {
 		e.report(Warning, "backup_settings", "Give every node that can vote the same backup settings.",
 			"%s voting or standing by without a backup store. While such a node leads, backups are late, and the final one is missing.", namesAre(without))
+	}
+}
+
+// checkRestoreSetting suggests RestoreManually to voters that have both a directory and a store.
+func (e *examination) checkRestoreSetting() {
+	automatic := e.Names(func(m Member) bool {
+		restores := func(v *nodeView) bool { return v.name == m.Name && v.HasStore && !v.RestoreManually }
+		return m.Role != RoleClient && !m.Note.NoDir && slices.ContainsFunc(e.views, restores)
+	})
+	if len(automatic) > 0 && e.NoQuorum == nil {
+		e.report(Note, "restore_automatic", "Set Backups.RestoreManually (--backup-restore-manually) on every node that can vote.",
+			"%s set to restore the backup store into empty data directories. After a start with missing mounts, the old directories would return as a second cluster.", namesAre(automatic))
 	}
 }

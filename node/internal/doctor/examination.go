@@ -89,6 +89,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkPolicies()
 	e.checkAPI()
 	e.checkBackups()
+	e.checkRestoreSetting()
 	e.checkAttempts()
 	if e.State != nil { // even a stale one, because a lack of memory may be why there is no quorum
 		e.checkMemory()

@@ -16,7 +16,7 @@ func (e *examination) checkQuorum() {
 		return
 	}
 	if v := e.restorer(); v != nil {
-		e.report(Error, "restore", "Read the log of that node, and delete no files from the store. The cluster continues by itself once the cause is fixed.",
+		e.report(Error, "restore", restoreAdvice(v),
 			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, sensitive(cmp.Or(v.Backups.Err, "the restore is under way")))
 		return
 	}
@@ -72,7 +72,12 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	dead := slices.DeleteFunc(slices.Clone(down), func(name string) bool { return e.refused[name] != "" })
 	switch {
 	case len(dead) > 0:
-		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. If it is gone for good, start a new node, or run "+Command("voters remove", dead[0])+".",
+		var removals []string
+		for _, name := range dead {
+			removals = append(removals, Command("voters remove", name))
+		}
+		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. "+
+			"If it is gone for good, as after scaling down, start a new node, or run "+strings.Join(removals, " and then ")+".",
 			"Of the voters, %s down. The cluster tolerates %s.", namesAre(dead), display.Count(e.Raft.Tolerates, "more failure"))
 	case len(down) > 0: // see checkRefusals
 	case len(e.Raft.Superseded) > 0:
@@ -122,10 +127,10 @@ func (e *examination) lostVotersAdvice() string {
 			"Otherwise start them with their data directories."
 	}
 	if e.guessed {
-		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again."
+		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again." + e.storeAdvice()
 	}
 	return "Start them with their data directories, or check the network if they are running. Keep every directory. " +
-		"Only if those are lost for good, see 'clatter recover --help'."
+		"Only if those are lost for good, see 'clatter recover --help'." + e.storeAdvice()
 }
 
 func (e *examination) checkStandbys() {

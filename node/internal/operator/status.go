@@ -38,6 +38,10 @@ type Details struct {
 	MemoryBytes int64          `json:"memory_bytes,omitempty"` // of its node.Config
 	Memory      sizing.Process `json:"memory,omitzero"`        // 0.5.0 and older leave both out
 
+	// HasStore and RestoreManually describe its node.BackupConfig. 0.5.0 and older leave both out.
+	HasStore        bool `json:"has_store,omitempty"`
+	RestoreManually bool `json:"restore_manually,omitempty"`
+
 	// LibraryVersion is the result of [LibraryVersion]. Builds below level 5 leave it out.
 	LibraryVersion string `json:"library_version,omitempty"`
 
