@@ -20,9 +20,8 @@ const (
 	firstScout = 500 * time.Millisecond
 	maxScout   = 2 * time.Second
 
-	// An observer without a leader tries a new port in this many rounds of scout, and then once in newPortEvery.
-	eagerRounds  = 4
-	newPortEvery = 8
+	// After this many rounds, scout makes its costly calls only in every fourth.
+	eagerRounds = 4
 )
 
 // jittered returns between 3/4 and 5/4 of d, so that clients do not call together.
@@ -67,7 +66,7 @@ func (o *observer) candidates(ctx context.Context) (c candidates) {
 		}
 	}
 	c.seeds = slices.DeleteFunc(slices.Clone(seeds), func(a netip.AddrPort) bool { return a == l.self.Addr })
-	if !o.wire.DialsTCP() { // each TCP connection has a new port anyway
+	if !o.wire.DialsTCP() { // over TCP, the transport tries new ports itself
 		c.balancers = slices.DeleteFunc(slices.Clone(c.seeds), func(a netip.AddrPort) bool { return advertised[a] })
 	}
 	return c
@@ -176,6 +175,10 @@ func leadership(peers []Peer) (runsConsensus, hasLeader bool) {
 // askAround starts a round of scout. It leaves out the members that the informant lists as alive, because they share
 // its view. An election or a lost quorum therefore adds no calls to the running members' own addresses.
 func (o *observer) askAround(ctx context.Context, round int, found chan<- informant) {
+	thorough := round <= eagerRounds || round%eagerRounds == 0
+	if o.led && !thorough { // most likely the cluster has lost its quorum
+		return
+	}
 	l, c := o.seeker.list, o.candidates(ctx)
 	c.seeds, c.members = slices.DeleteFunc(c.seeds, l.at), slices.DeleteFunc(c.members, l.at)
 	if !o.led { // a command that is pointed at a node without a leader is meant for that node
@@ -189,9 +192,18 @@ func (o *observer) askAround(ctx context.Context, round int, found chan<- inform
 	for _, addr := range c.targets() {
 		l.tasks.Go(func() { consider(o.exchange(addr)) })
 	}
-	// A client that has had a leader knows the members, and needs a new port only if all were replaced.
-	eager := !o.led && round <= eagerRounds
-	if eager || round%newPortEvery == 0 {
+	ports := 0
+	switch {
+	case o.led: // it knows the members, and needs a new port only if all were replaced
+		if round%(2*eagerRounds) == 0 {
+			ports = 1
+		}
+	case round <= eagerRounds:
+		ports = 2
+	case thorough:
+		ports = 1
+	}
+	for range ports {
 		l.tasks.Go(func() { consider(o.fromNewPort(ctx, c.balancers)) })
 	}
 }

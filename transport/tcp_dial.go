@@ -28,10 +28,13 @@ const (
 func (t *Transport) dialOverTCP(ctx context.Context, addr netip.AddrPort, name string, config *tls.Config, p purpose) (*quic.Conn, error) {
 	var c *tunnel.Conn
 	var err error
-	if t.cfg.TCP.Relayed && name != "" {
-		c, err = t.openRelayed(ctx, name)
-	} else if c, err = t.openTunnel(ctx, addr, tunnel.RequestQUIC, ""); err == nil && t.cfg.TCP.Relayed {
-		t.tcp.rankRelay(addr, true)
+	switch {
+	case !t.cfg.TCP.Relayed:
+		c, err = t.openTunnel(ctx, addr, tunnel.RequestQUIC, "")
+	case name == "":
+		c, err = t.openRelayed(ctx, []netip.AddrPort{addr}, "")
+	default:
+		c, err = t.openRelayed(ctx, t.tcp.knownRelays(), name)
 	}
 	if err != nil {
 		return nil, err

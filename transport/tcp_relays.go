@@ -18,16 +18,22 @@ const (
 
 	// relayHeadStart is how long a relay is tried alone. The address of a replaced node is often silent.
 	relayHeadStart = 250 * time.Millisecond
+
+	// balancerTries is how often a single silent address is dialed within dialTimeout.
+	balancerTries = 3
 )
 
 var errNoRelay = errors.New("no node has been reached that could relay")
 
-// openRelayed opens a tunnel to a member through the first relay that reaches it. If none does, it returns the
-// first error, because a relay that answers fails sooner than a silent one.
-func (t *Transport) openRelayed(ctx context.Context, name string) (*tunnel.Conn, error) {
-	relays := t.tcp.knownRelays()
+// openRelayed opens a tunnel to a member through the first of the relays that reaches it or, without a name, to that
+// relay. If none does, it returns the first error, because a relay that answers fails sooner than a silent one.
+func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, name string) (*tunnel.Conn, error) {
 	if len(relays) == 0 {
 		return nil, errNoRelay
+	}
+	headStart, repeats := relayHeadStart, len(relays) == 1
+	if repeats { // it may be a load balancer, which chooses a backend for each connection
+		headStart, relays = dialTimeout/balancerTries, slices.Repeat(relays, balancerTries)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -37,7 +43,9 @@ func (t *Transport) openRelayed(ctx context.Context, name string) (*tunnel.Conn,
 		failed := make(chan struct{})
 		attempts.Go(func() {
 			c, err := t.openTunnel(ctx, relay, tunnel.RequestQUIC, name)
-			t.tcp.rankRelay(relay, err == nil)
+			if err == nil || !repeats {
+				t.tcp.rankRelay(relay, err == nil)
+			}
 			if err != nil {
 				failures <- err
 				close(failed)
@@ -46,7 +54,7 @@ func (t *Transport) openRelayed(ctx context.Context, name string) (*tunnel.Conn,
 			opened <- c
 			cancel()
 		})
-		if !wait.SleepOr(ctx, lag.Stretch(t, relayHeadStart), failed) {
+		if !wait.SleepOr(ctx, lag.Stretch(t, headStart), failed) || (repeats && len(failures) > 0) {
 			break
 		}
 	}

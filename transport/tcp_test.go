@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -151,4 +152,30 @@ func TestADialPassesSilentRelaysAndRemembersTheOneThatWorks(t *testing.T) {
 	}
 	require.NoError(t, cli.Probe(t.Context(), "member"))
 	require.Equal(t, relay.Self().Addr, cli.tcp.knownRelays()[0])
+}
+
+// deadFirstBackend never answers its first connection.
+type deadFirstBackend struct {
+	net.Listener
+	t    *testing.T
+	once sync.Once
+}
+
+func (l *deadFirstBackend) Accept() (net.Conn, error) {
+	l.once.Do(func() {
+		if c, err := l.Listener.Accept(); err == nil {
+			l.t.Cleanup(func() { _ = c.Close() })
+		}
+	})
+	return l.Listener.Accept()
+}
+
+func TestADialPassesTheDeadBackendOfABalancer(t *testing.T) {
+	t.Parallel()
+	balanced, cfg := tcpConfig(t, "relay", false), config(loopback(t), "cli", 1)
+	balanced.TCP.Listener = &deadFirstBackend{Listener: balanced.TCP.Listener, t: t}
+	cfg.TCP = TCP{Dial: true, Relayed: true}
+	relay := start(t, balanced, &pages{})
+	_, err := start(t, cfg, &pages{}).DialGossip(t.Context(), relay.Self().Addr, "")
+	require.NoError(t, err)
 }

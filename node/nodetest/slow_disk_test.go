@@ -79,6 +79,7 @@ func TestABusyLeaderHandsOverOnlyToAVoterWhoseDiskIsNoWorse(t *testing.T) {
 	}{
 		"a slow disk":                     {80 * ms, 1800 * ms, 0, false},
 		"a slow disk, a very busy leader": {500 * ms, 1800 * ms, 0, false},
+		"a disk that beats the delay":     {500 * ms, 210 * ms, 0, true},
 		"a healthy disk":                  {80 * ms, 20 * ms, 0, true},
 		"equally slow disks":              {80 * ms, 300 * ms, 300 * ms, true},
 	} {

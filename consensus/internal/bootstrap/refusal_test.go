@@ -28,10 +28,14 @@ func TestANodeThatSeesAClusterRefusesAProposerThatDoesNot(t *testing.T) {
 		var dead atomic.Bool
 		c := enginetest.New(t, 3, func(i int, cfg *config.Config) {
 			if i == 0 {
-				cfg.Roster = rosterWithMember{cfg.Roster, &dead}
+				cfg.Expect = 0 // until it has its roster
 			}
 		})
 		defer c.Stop()
+		first := c.Nodes[0]
+		first.Stop()
+		first.Config.Expect, first.WrapRoster = 3, func(r config.Roster) config.Roster { return rosterWithMember{r, &dead} }
+		first.Start()
 		time.Sleep(10 * time.Second)
 		for _, n := range c.Nodes {
 			require.Nil(t, n.Founder().Genesis())

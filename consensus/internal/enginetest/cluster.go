@@ -95,6 +95,9 @@ type Cluster struct {
 
 // Node is one node of a Cluster. Engine is nil while it is stopped.
 type Node struct {
+	// WrapRoster, if set, changes what the node sees of gossip from its next start on.
+	WrapRoster func(config.Roster) config.Roster
+
 	Cluster *Cluster
 	Config  config.Config
 	Addr    string
@@ -164,6 +167,9 @@ func (n *Node) Start() {
 	view := boardView{c.Gossip, n.Config.Name}
 	n.Config.Transport.Use(view)
 	n.Config.Roster = view
+	if n.WrapRoster != nil {
+		n.Config.Roster = n.WrapRoster(view)
+	}
 	c.Gossip.Update(n.Config.Name, func(p *config.Peer) { *p = config.Peer{Name: n.Config.Name, Boot: n.Config.Boot, Addr: addr} })
 	n.Engine, err = engine.Start(context.Background(), n.Config)
 	require.NoError(c.T, err)

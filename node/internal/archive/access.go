@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -40,8 +39,7 @@ func (a *Archiver) Ready(ctx context.Context) (waited bool, err error) {
 	if failure := a.access.failure.Load(); failure != nil {
 		cause = *failure
 	}
-	return true, outcome.StillWaiting(ctx, "ready", "this node cannot use the backup store, which a strict cluster needs, "+
-		"so check its credentials and the store's address before you stop another node: "+cause)
+	return true, outcome.StillWaiting(ctx, "ready", "this node cannot use the backup store, which a strict cluster needs, so correct that before you stop another node: "+cause)
 }
 
 // checkAccess tries the store until that succeeds or ctx ends.
@@ -53,17 +51,13 @@ func (a *Archiver) checkAccess(ctx context.Context) {
 		if self.Group.Cluster == 0 || self.Unseeded { // the folder is not this cluster's yet
 			continue
 		}
-		err := a.tryStore(ctx, self.Group.Cluster)
+		err := a.tryStore(ctx)
 		if err == nil || ctx.Err() != nil {
 			a.access.pass()
 			return
 		}
 		a.access.failure.Store(new(display.Text(err.Error())))
 		pause = retry.Next()
-		// Replicas report a conflict themselves, and any other node sees one during each restore.
-		if errors.Is(err, errConflict) {
-			continue
-		}
 		a.update(func(s *state) { s.failures++ })
 		if a.failureLog.Allow("access", logEvery) {
 			a.cfg.Logger.Error("backups: this node cannot use the store, and is not ready until it can, as Backups.Strict demands", "err", display.Error(err))
@@ -71,19 +65,15 @@ func (a *Archiver) checkAccess(ctx context.Context) {
 	}
 }
 
-// tryStore lists, reads and writes, as a leader must. A folder without a claim passes, because a rollout that
-// introduces the store gets a leader that writes one only near its end.
-func (a *Archiver) tryStore(ctx context.Context, cluster uint64) error {
+// tryStore lists, reads and writes, as a leader must. It does not demand this cluster's claim: in a rollout to a new
+// store, only a leader near its end can write that, or take the folder from a cluster that has ended.
+func (a *Archiver) tryStore(ctx context.Context) error {
 	c, err := a.folder.list(ctx)
 	if err != nil {
 		return err
 	}
-	own, other := c.latest(cluster)
-	if other.generation > own.generation {
-		return fmt.Errorf("%w (%s)", errConflict, a.folder.path(other.String()))
-	}
-	if c.claimedBy(own) {
-		if _, err := a.readClaim(ctx, own); err != nil && !errors.Is(err, errDamagedClaim) {
+	if len(c.claims) > 0 {
+		if _, err := a.readClaim(ctx, c.claims[0].owner); err != nil && !errors.Is(err, errDamagedClaim) {
 			return err
 		}
 	}

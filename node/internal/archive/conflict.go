@@ -11,7 +11,7 @@ var errConflict = errors.New("another cluster of the same name owns the backup s
 
 // What it risks that another cluster owns the folder. Status.Conflict ends with one of these.
 const (
-	RiskOutdated = "that cluster has continued this one and was used, so the store has the newer state"
+	RiskOutdated = "the store has the newer state if that cluster has continued this one and was used, and each may have writes that the other lacks"
 	RiskInMemory = "this cluster saves no backups, an outage of the store can pause it, and a restart of all its nodes would restore the other cluster's state"
 	riskUnsaved  = "this cluster saves no backups"
 )
@@ -24,7 +24,7 @@ func (e *conflictError) Unwrap() error { return errConflict }
 func (e *conflictError) Error() string {
 	advice := "keep the nodes running, and give each cluster its own Cluster name or store; if the other one is gone for good and its state is unwanted, move its files away"
 	if e.risk == RiskOutdated {
-		advice = "keep all files and directories, stop the programs that write to this cluster, and run 'clatter doctor'"
+		advice = "keep all files and directories, and run 'clatter doctor'"
 	}
 	return fmt.Sprintf("%v (%s): %s; %s", errConflict, e.files, e.risk, advice)
 }
@@ -35,15 +35,4 @@ func (a *Archiver) conflictWith(rival owner, self forming.Standing) *conflictErr
 		e.risk = riskUnsaved
 	}
 	return e
-}
-
-// outdatedBy reports whether a cluster with directories runs beside the files of a successor that was used.
-// It only chooses the advice.
-func outdatedBy(r forming.Rival, self forming.Standing) bool {
-	// A restart of all nodes forgets the lineage, but a first generation's ID is also its origin.
-	sameOrigin := r.Lineage.Known() && (r.Lineage.Origin == self.Lineage.Origin || r.Lineage.Origin == self.Group.Cluster)
-	successor := sameOrigin || r.Lineage.Continues == self.Group.Cluster
-	// A trial on a copy of the store has ended before this cluster's last claim.
-	trial := r.Lineage.Age < self.Lineage.Written
-	return self.Durable && successor && !r.Unused && !trial
 }

@@ -33,6 +33,7 @@ func (e *examination) restorer() *nodeView {
 func restoreAdvice(v *nodeView) string {
 	if strings.Contains(v.Backups.Err, "RestoreManually") {
 		return "Check Dir and the mounts, and bring the old data directories back: stop these nodes, move their new directories aside, and start them on the old ones. " +
+			"Then restart the workers and clients that have started meanwhile. " +
 			"Only if those are gone for good, stop all nodes, and start them once without Backups.RestoreManually (--backup-restore-manually)."
 	}
 	return "Read the log of that node, and delete no files from the store. The cluster continues by itself once the cause is fixed."
@@ -81,9 +82,10 @@ func (e *examination) conflict() string {
 // conflictAdvice is for the text that conflict returns.
 func (e *examination) conflictAdvice(why string) string {
 	if strings.HasSuffix(why, archive.RiskOutdated) {
-		return "The store has the newer state, so keep all its files. Stop the programs that write to this cluster, and run " + e.saveBackup() + ". " +
-			"Then stop all its nodes, and move their directories aside. Let them join the later cluster or, if that is gone for good, " +
-			"start them once without Backups.RestoreManually to restore its backup."
+		return "Keep all files and directories. Stop the programs that write, run " + e.saveBackup() + ", and compare that file with the newest backup in the store. " +
+			"If the store has the newer state, stop all nodes, move their directories aside, and let them join the later cluster or, if that is gone for good, " +
+			"start them once without Backups.RestoreManually. Only if the state in the store is unwanted, as after a trial or a recovery from a file, " +
+			"stop the other cluster and move its generations out of the folder."
 	}
 	advice := "Keep the nodes running, and inspect those backups first. "
 	if strings.HasSuffix(why, archive.RiskInMemory) {

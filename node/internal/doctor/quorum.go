@@ -71,6 +71,9 @@ const silentVoterAdvice = "Run 'clatter voters' to see which voter has no lag fi
 func (e *examination) checkRedundancy(voters int, down []string) {
 	dead := slices.DeleteFunc(slices.Clone(down), func(name string) bool { return e.refused[name] != "" })
 	switch {
+	case 2*len(dead) > voters: // they cannot all be down, because there is a quorum
+		e.report(Warning, "voter_down", "The node that this command asked is probably cut off. Check its network, and run this command with the address of another node.",
+			"Of the voters, %s listed as down, although the cluster has a quorum.", namesAre(dead))
 	case len(dead) > 0:
 		var removals []string
 		for _, name := range dead {

@@ -75,12 +75,13 @@ func (r *Replica) PeerDelay(id uint64) (delay uint64, reported bool) {
 // slow disk reaches the leader with each answer to a heartbeat.
 func (r *Replica) SyncTime(took uint64, slow bool) { r.late.sync, r.late.slowDisk = took, slow }
 
-// SlowerDisk reports whether a peer would be a worse leader because of its disk: it is slow and takes twice as
-// long as this replica's, or so long that its election could outlast the leases. It relies on the peer's report,
-// because a busy leader cannot tell a slow disk from a distant peer or from its own delay.
+// SlowerDisk reports whether a peer would be a worse leader because of its disk: it is slow and takes longer than
+// two syncs and one scheduling delay of this replica, or so long that its election could outlast the leases.
+// It relies on the peer's report, because a busy leader cannot tell a slow disk
+// from a distant peer or from its own delay.
 func (r *Replica) SlowerDisk(id uint64) bool {
 	p := r.late.peers[id]
-	return p != nil && p.sync > min(2*r.late.sync, safeLatency)
+	return p != nil && p.sync > min(2*r.late.sync+r.late.own, safeLatency)
 }
 
 func (l *lateness) count(given, passed int) {
