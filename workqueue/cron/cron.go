@@ -11,7 +11,9 @@
 //
 // In the day of month, L is the last day of the month and L-2 is two days before it.
 //
-// A descriptor may replace the five fields:
+// [ParseWithSeconds] reads six fields, of which the first is the second, 0-59.
+//
+// A descriptor may replace the fields:
 //
 //	@yearly, @annually   0 0 1 1 *
 //	@monthly             0 0 1 * *
@@ -68,6 +70,7 @@ type Spec struct {
 	text                              string
 	zone                              *time.Location
 	minutes, hours, days, months, wds uint64 // a bit for each value
+	seconds                           uint64 // likewise; 1 in a line of five fields
 	lastDays                          uint64 // bit n is L-n
 	either                            bool   // one of the day fields is enough
 
@@ -97,6 +100,8 @@ var fields = [5]field{
 	{"day of week", 0, 7, 7, []string{"sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"}},
 }
 
+var secondsField = field{"second", 0, 59, 60, nil}
+
 var monthDays, weekdays = &fields[2], &fields[4]
 
 // lastDayBit is the bit of L in a parsed day of month. L-n follows n bits later.
@@ -104,9 +109,19 @@ const lastDayBit = 32
 
 const everyHour = 1<<24 - 1
 
-// Parse reads a schedule for a time zone; nil is UTC. A zone prefix in spec overrides zone. Every
+// Parse reads a schedule of five fields for a time zone; nil is UTC. A zone prefix in spec overrides zone. Every
 // error is a [*SyntaxError].
-func Parse(spec string, zone *time.Location) (*Spec, error) {
+func Parse(spec string, zone *time.Location) (*Spec, error) { return parse(spec, zone, len(fields)) }
+
+// ParseWithSeconds is [Parse] for six fields with the seconds first, as in "*/10 * * * * *". The days of the week are
+// still those of crontab, so write them as names in a line from Quartz, where Sunday is 1. A line whose first field
+// is 0 is the same schedule as its other five fields.
+func ParseWithSeconds(spec string, zone *time.Location) (*Spec, error) {
+	return parse(spec, zone, len(fields)+1)
+}
+
+// parse reads a line of count fields.
+func parse(spec string, zone *time.Location, count int) (*Spec, error) {
 	parts, zone, err := cutZone(split(spec), cmp.Or(zone, time.UTC))
 	if err != nil {
 		return nil, &SyntaxError{spec, "time zone", err.Error()}
@@ -118,8 +133,16 @@ func Parse(spec string, zone *time.Location) (*Spec, error) {
 		}
 		return &Spec{zone: zone, every: d}, nil
 	}
-	if parts, err = fiveFields(parts); err != nil {
+	if parts, err = fieldsOf(parts, count); err != nil {
 		return nil, &SyntaxError{spec, "the line", err.Error()}
+	}
+	second := "0"
+	if len(parts) > len(fields) {
+		second, parts = strings.ReplaceAll(parts[0], "?", "*"), parts[1:]
+	}
+	seconds, err := secondsField.parse(second)
+	if err != nil {
+		return nil, &SyntaxError{spec, secondsField.name, err.Error()}
 	}
 	var bits [5]uint64
 	for i := range fields {
@@ -130,9 +153,12 @@ func Parse(spec string, zone *time.Location) (*Spec, error) {
 		}
 	}
 	s := &Spec{
-		text: strings.Join(parts, " "), zone: zone,
+		text: strings.Join(parts, " "), zone: zone, seconds: seconds,
 		minutes: bits[0], hours: bits[1], days: bits[2], months: bits[3], wds: bits[4] | bits[4]>>7&1,
 		lastDays: bits[2] >> lastDayBit, either: parts[2][0] != '*' && parts[4][0] != '*',
+	}
+	if seconds != 1 { // the text identifies a stored schedule, which must not depend on the parser
+		s.text = second + " " + s.text
 	}
 	if !s.possible() {
 		return nil, &SyntaxError{spec, "day of month", "none of the months has such a day"}
@@ -242,7 +268,7 @@ func quartz(text string) bool {
 	return letters == "l" || letters == "w" || letters == "lw" || strings.Contains(text, "#")
 }
 
-// String returns the five fields and the zone, or a text such as "every 1h30m0s".
+// String returns the fields and the zone, without seconds that are only 0, or a text such as "every 1h30m0s".
 func (s *Spec) String() string {
 	if s.every > 0 {
 		return "every " + s.every.String()
@@ -263,10 +289,14 @@ func (s *Spec) Next(t time.Time) time.Time {
 		offset := epoch.Sub(epoch.Truncate(s.every))
 		return t.Add(-offset).Truncate(s.every).Add(offset).Add(s.every).In(s.zone)
 	}
-	t = t.In(s.zone).Truncate(time.Minute).Add(time.Minute)
+	minute := t.In(s.zone).Truncate(time.Minute)
+	if next, ok := s.within(minute, int(t.Sub(minute)/time.Second)+1); ok {
+		return next
+	}
+	t = minute.Add(time.Minute)
 	for end := t.AddDate(0, 0, horizon); t.Before(end); {
-		if s.ticks(t) {
-			return t
+		if next, ok := s.within(t, 0); ok {
+			return next
 		}
 		switch c := civil(t); {
 		case !s.today(c):
@@ -320,25 +350,38 @@ func (s *Spec) fits(c time.Time) bool {
 	return s.minutes>>c.Minute()&1 != 0 && s.hours>>c.Hour()&1 != 0 && s.today(c)
 }
 
-// ticks reports whether there is a tick at t, the beginning of a minute.
-func (s *Spec) ticks(t time.Time) bool {
+// within returns the first tick of the minute that begins at t, from a second on.
+func (s *Spec) within(t time.Time, second int) (tick time.Time, ok bool) {
+	for all := s.ticks(t); all>>second != 0; second++ {
+		if all>>second&1 != 0 {
+			return t.Add(time.Duration(second) * time.Second), true
+		}
+	}
+	return time.Time{}, false
+}
+
+// ticks returns a bit for each second with a tick in the minute that begins at t.
+func (s *Spec) ticks(t time.Time) (seconds uint64) {
 	c := civil(t)
+	if s.fits(c) {
+		seconds = s.seconds
+	}
 	changed, _ := t.ZoneBounds()
 	if s.hours == everyHour || changed.IsZero() {
-		return s.fits(c)
+		return seconds
 	}
 	_, before := changed.Add(-1).Zone()
 	_, now := t.Zone()
 	forward := time.Duration(now-before) * time.Second
 	if t.Sub(changed) < -forward { // what the clock shows now it has shown before
-		return false
+		return 0
 	}
 	if t.Equal(changed) { // the clock has just left something out
 		for skipped := forward; skipped > 0; skipped -= time.Minute {
 			if s.fits(c.Add(-skipped)) {
-				return true
+				return seconds | 1
 			}
 		}
 	}
-	return s.fits(c)
+	return seconds
 }

@@ -99,26 +99,32 @@ var descriptors = map[string]string{
 	"@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
 }
 
-// fiveFields returns the fields that the words stand for, or explains why they are not five.
-func fiveFields(words []string) ([]string, error) {
+// fieldsOf returns the fields that the words stand for, or explains why they are not count. A descriptor has five.
+func fieldsOf(words []string, count int) ([]string, error) {
 	if len(words) > 0 && words[0][0] == '@' {
 		return expand(words[0], words[1:])
 	}
+	advice := ": give one schedule, without a command"
 	switch n := len(words); {
-	case n == len(fields):
+	case n == count:
 		return words, nil
 	case n > 1 && isKey(words[0], words[1]):
 		return nil, fmt.Errorf("it begins with %s, as in a configuration file: give only the schedule", display.Quote(words[0]))
-	case n < len(fields):
-		return nil, fmt.Errorf("it has %d fields, not 5", n)
-	case hasSplitField(words[:len(fields)+1]):
+	case n == len(fields):
+		advice = ": put the seconds first, or use cron.Parse"
+	case n < count:
+		advice = ""
+	case hasSplitField(words[:count+1]):
 		return nil, errors.New("a field contains a space: write lists, ranges and steps without spaces, as in 0,30")
-	case !looksLikeField(words[len(fields)]):
-		return nil, trailing(words[len(fields):])
-	case n <= len(fields)+2:
-		return nil, fmt.Errorf("it has %d fields, not 5: seconds and years are not supported; remove that field, or use a line such as @every 30s", n)
+	case !looksLikeField(words[count]):
+		return nil, trailing(words[count:])
+	case n > len(fields)+2:
+	case count == len(fields):
+		advice = ": seconds and years are not supported here; use cron.ParseWithSeconds if the first field is the second, and remove a year"
+	default:
+		advice = ": years are not supported, so remove the last field"
 	}
-	return nil, fmt.Errorf("it has %d fields, not 5: give one schedule, without seconds or a command", len(words))
+	return nil, fmt.Errorf("it has %d fields, not %d%s", len(words), count, advice)
 }
 
 // isKey reports whether a word is a key or a list marker of YAML, JSON, TOML or an env file.

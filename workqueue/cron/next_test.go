@@ -26,7 +26,7 @@ func TestNextPassesNoTick(t *testing.T) {
 			require.NoError(t, err)
 			next := s.Next(from)
 			for m := from.Add(time.Minute); m.Before(from.AddDate(0, 0, 8)); m = m.Add(time.Minute) {
-				if !s.ticks(m) {
+				if s.ticks(m) == 0 {
 					continue
 				}
 				require.True(t, next.Equal(m), "%s in %s: %v, not %v", spec, zone, m, next)

@@ -51,15 +51,19 @@ func digest(b []byte) uint64 {
 // described returns the schedule that has a description, or nil if that is not one of [Every] or
 // package cron.
 func described(text string) queuetype.Schedule {
-	line, zone := "@"+text, time.UTC // "every 1h0m0s"
-	if words := strings.Fields(text); len(words) == 6 {
+	line, zone, parse := "@"+text, time.UTC, cron.Parse // "every 1h0m0s"
+	if words := strings.Fields(text); len(words) == 6 || len(words) == 7 {
+		fields := len(words) - 1
 		var err error
-		if zone, err = time.LoadLocation(words[5]); err != nil {
+		if zone, err = time.LoadLocation(words[fields]); err != nil {
 			return nil
 		}
-		line = strings.Join(words[:5], " ")
+		line = strings.Join(words[:fields], " ")
+		if fields == 6 {
+			parse = cron.ParseWithSeconds
+		}
 	}
-	s, err := cron.Parse(line, zone)
+	s, err := parse(line, zone)
 	if err != nil {
 		return nil
 	}

@@ -52,7 +52,7 @@ func (g generator) element(f field) string {
 	return g.pick(forms...)
 }
 
-func (g generator) line() string {
+func (g generator) line(fields []field) string {
 	prefix := g.pick("TZ=", "CRON_TZ=") + g.pick("UTC", "Asia/Tokyo", "Asia/Kathmandu", "Europe/Berlin", "America/New_York", "Australia/Sydney")
 	if g.IntN(20) == 0 {
 		return prefix + " " + g.pick("@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly")
@@ -72,17 +72,26 @@ func nearClockChange(t time.Time) bool {
 }
 
 func TestNextAgreesOnGeneratedLines(t *testing.T) {
+	compareLines(t, fields, cron.Parse, robfig.ParseStandard)
+}
+
+func TestNextAgreesOnGeneratedLinesWithSeconds(t *testing.T) {
+	theirs := robfig.NewParser(robfig.Second | robfig.Minute | robfig.Hour | robfig.Dom | robfig.Month | robfig.Dow | robfig.Descriptor)
+	compareLines(t, append([]field{{from: 0, to: 59}}, fields...), cron.ParseWithSeconds, theirs.Parse)
+}
+
+func compareLines(t *testing.T, fields []field, parseOurs func(string, *time.Location) (*cron.Spec, error), parseTheirs func(string) (robfig.Schedule, error)) {
 	g := generator{rand.New(rand.NewPCG(1, 2))}
 	const lines, ticks = 5000, 10
 	compared := 0
 	for range lines {
-		line := g.line()
-		theirs, err := robfig.ParseStandard(line)
+		line := g.line(fields)
+		theirs, err := parseTheirs(line)
 		if err != nil {
 			t.Fatalf("robfig/cron refuses %q: %v", line, err)
 		}
 		at := time.Date(2026, 1, 1, 0, 0, g.IntN(4*365*86400), 0, time.UTC)
-		ours, err := cron.Parse(line, nil)
+		ours, err := parseOurs(line, nil)
 		if err != nil {
 			if next := theirs.Next(at); !next.IsZero() {
 				t.Fatalf("%v, but robfig/cron has a tick at %v", err, next)
