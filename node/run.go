@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -47,7 +48,8 @@ func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout /
 // function that is still running.
 //
 // If the deadline of ctx has passed, a call that timed out is a failure. Run then drops the context's
-// error or cause only if a function returns it unwrapped.
+// error or cause only if a function returns it unwrapped, or if it has ended a watch, an observer or an
+// idle Reserve that was in touch with the cluster.
 func Run(ctx context.Context, cfg Config, fns ...func(context.Context, *Node) error) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -123,7 +125,8 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 }
 
 // unlessStopped drops an error that only reports the end of ctx, or what follows from it. A cancellation
-// asks for work to be abandoned. A deadline does not, so an error that wraps it reports unfinished work.
+// asks for work to be abandoned. A deadline does not, so an error that wraps it reports unfinished work,
+// unless it comes from a call that has no other end.
 func unlessStopped(ctx context.Context, err error) error {
 	end := ctx.Err()
 	if end == nil {
@@ -132,7 +135,7 @@ func unlessStopped(ctx context.Context, err error) error {
 	cause, timedOut := context.Cause(ctx), errors.Is(end, context.DeadlineExceeded)
 	reportsStop := func(err error) bool {
 		if errors.Is(err, end) || errors.Is(err, cause) {
-			return !timedOut || isExactly(err, end) || isExactly(err, cause)
+			return !timedOut || isExactly(err, end) || isExactly(err, cause) || outcome.IsOrderlyEnd(err)
 		}
 		if timedOut && (errors.Is(err, consensus.ErrUnknown) || errors.Is(err, consensus.ErrNoQuorum)) {
 			return false

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -80,8 +81,9 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	if err := checkReservation(d); err != nil {
 		return nil, q.failed("reserve from", err)
 	}
+	idle := func() error { return outcome.EndStream(ctx, context.Cause(ctx), q.engine.durables.Ledger.Unserved) }
 	if ctx.Err() != nil {
-		return nil, q.failed("reserve from", context.Cause(ctx))
+		return nil, q.failed("reserve from", idle())
 	}
 	q.engine.env.Hooks.WarnIfShort("Reserve", d)
 	defer q.executor.Readers.Use(q.engine.env, reflect.TypeFor[T]())()
@@ -110,13 +112,13 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 		r.observe()
 		return r, nil
 	case err := <-ended: // nil: ctx has ended as well
-		return nil, q.failed("reserve from", cmp.Or(err, context.Cause(ctx)))
+		return nil, q.failed("reserve from", cmp.Or(err, idle()))
 	case <-ctx.Done():
 		defer stop()
 		if refusal := source.WorkerRefusal(); refusal != nil {
 			return nil, q.failed("reserve from", fmt.Errorf("%w: %w", context.Cause(ctx), refusal))
 		}
-		return nil, q.failed("reserve from", context.Cause(ctx))
+		return nil, q.failed("reserve from", idle())
 	}
 }
 

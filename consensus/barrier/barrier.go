@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // Barrier lets so many participants in at a time, together, and out together. Those who were
@@ -197,7 +198,7 @@ func (b *Barrier) reached(ctx context.Context, place uint64, from ...kv.ReadOpti
 		case errors.Is(err, kv.ErrCompacted): // this node was cut off for long
 			return b.reached(ctx, place)
 		case err != nil:
-			return g, err
+			return g, outcome.Unfinished(err)
 		case c.Kind != kv.Put && c.Kind != kv.Init:
 			continue
 		}
@@ -299,7 +300,7 @@ func (b *Barrier) alone(ctx context.Context, g generation) error {
 			return b.alone(ctx, g)
 		}
 		if err != nil {
-			return err
+			return outcome.Unfinished(err)
 		}
 		switch c.Kind {
 		case kv.Init:

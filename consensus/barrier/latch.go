@@ -27,6 +27,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // Prefix is where latches and barriers are kept in the store.
@@ -114,7 +115,7 @@ func (l *Latch) wait(ctx context.Context) error {
 			return l.wait(ctx)
 		}
 		if err != nil {
-			return err
+			return outcome.Unfinished(err)
 		}
 		if c.Kind != kv.Init && c.Kind != kv.Put {
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // Errors to test for.
@@ -273,7 +274,7 @@ func (e *Election) changes(ctx context.Context, after command.Rev) iter.Seq2[Lea
 				err = command.Decode(u.Event.Body, &l)
 			}
 			if err != nil {
-				yield(Leader{}, fmt.Errorf("observe election %s: %w", display.Quote(e.name), err))
+				yield(Leader{}, fmt.Errorf("observe election %s: %w", display.Quote(e.name), outcome.EndStream(ctx, err, e.keeper.Unserved)))
 				return
 			}
 			if !yield(Leader{Node: l.Node, Value: l.Value, Epoch: lock.Token(l.Epoch), Vacant: l.Vacant}, nil) {

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // Kind says what a Change is.
@@ -101,7 +102,7 @@ func (k *KV) changes(ctx context.Context, prefix string, r read) iter.Seq2[Chang
 	return func(yield func(Change, error) bool) {
 		err := watch(ctx, prefix, r, func(c Change) bool { return yield(c, nil) })
 		if err != nil {
-			yield(Change{}, fmt.Errorf("watch %s: %w", display.Quote(prefix), err))
+			yield(Change{}, fmt.Errorf("watch %s: %w", display.Quote(prefix), outcome.EndStream(ctx, err, k.keeper.Unserved)))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // Option narrows or widens a lookup.
@@ -142,6 +143,11 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 		}
 		again := time.NewTicker(interval)
 		defer again.Stop()
+		// After the end of its context, a read only says whether the cluster is in reach.
+		unserved := func(ended context.Context) error {
+			_, err := c.keys.Get(ended, normalTag(name)+"/")
+			return err
+		}
 		var last selection
 		for first := true; ; first = false {
 			found, s, err := c.lookup(ctx, name, opts)
@@ -149,7 +155,7 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 				err = context.Cause(ctx)
 			}
 			if err != nil {
-				yield(nil, fmt.Errorf("watch service %s: %w", display.Quote(name), err))
+				yield(nil, fmt.Errorf("watch service %s: %w", display.Quote(name), outcome.EndStream(ctx, err, unserved)))
 				return
 			}
 			c.keep(normalTag(name))
