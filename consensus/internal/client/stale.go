@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -48,7 +50,10 @@ func (c *Client) QueryStale(ctx context.Context, q *command.Query, s protocol.St
 		seen, err = v.QueryStale(ctx, q, s)
 	}
 	if v == nil || err == nil && seen.TooOld && v.Behind() {
-		seen, err = c.askAround(ctx, protocol.AppendStaleQuery(nil, c.host.Hash(), s, q))
+		seen, err = c.askAround(ctx, protocol.AppendStaleQuery(nil, c.host.Hash(), s, q), seen)
+	}
+	if errors.Is(err, errHasReplica) {
+		return c.QueryStale(ctx, q, s)
 	}
 	switch {
 	// Looked at last, because a replica that has ended still has its state.
@@ -64,9 +69,13 @@ func (c *Client) QueryStale(ctx context.Context, q *command.Query, s protocol.St
 	return command.Result{}, err
 }
 
+// errHasReplica ends a poll that began before this node's replica could answer, as just after a start.
+var errHasReplica = errors.New("this node has a replica now")
+
 // askAround asks the voters in turn until one is new enough. If none is, what the newest
-// of them says counts.
-func (c *Client) askAround(ctx context.Context, req []byte) (protocol.StaleRead, error) {
+// of them says counts. local is the answer of this node's replica, or zero without one. It counts
+// if no voter answers and there is no leader.
+func (c *Client) askAround(ctx context.Context, req []byte, local protocol.StaleRead) (protocol.StaleRead, error) {
 	p := poll{client: c, req: req, pending: map[string]bool{}, answers: make(chan staleAnswer)}
 	defer p.calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -74,7 +83,16 @@ func (c *Client) askAround(ctx context.Context, req []byte) (protocol.StaleRead,
 	defer context.AfterFunc(c.ctx, cancel)()
 	for ctx.Err() == nil {
 		names := c.host.VoterNames()
+		if local.TooOld && !c.linked() { // most voters are probably down, so asking in turn would take long
+			if p.try(ctx, names...) || p.heard {
+				return p.best, nil
+			}
+			return local, ctx.Err()
+		}
 		for range names {
+			if !local.TooOld && c.host.Reader() != nil {
+				return local, errHasReplica
+			}
 			at := c.glances.Load()
 			if p.try(ctx, names[at%uint32(len(names))]) {
 				break
@@ -109,11 +127,14 @@ type staleAnswer struct {
 	err   error
 }
 
-// try asks a voter, and reports whether any voter has given an answer that is new enough. It waits as
+// try asks voters, and reports whether any voter has given an answer that is new enough. It waits as
 // long as a voter needs to notice that it is cut off. The call continues after that, because a large
 // answer may still be arriving.
-func (p *poll) try(ctx context.Context, voter string) bool {
-	if !p.pending[voter] {
+func (p *poll) try(ctx context.Context, voters ...string) bool {
+	for _, voter := range voters {
+		if p.pending[voter] {
+			continue
+		}
 		p.pending[voter] = true
 		p.calls.Go(func() {
 			seen, err := p.client.ask(ctx, voter, p.req)
@@ -124,7 +145,7 @@ func (p *poll) try(ctx context.Context, voter string) bool {
 		})
 	}
 	late := time.After(lag.Stretch(p.client.cfg.Transport, 3*p.client.cfg.Pace.ElectionTimeout()))
-	for p.pending[voter] {
+	for slices.ContainsFunc(voters, func(voter string) bool { return p.pending[voter] }) {
 		select {
 		case a := <-p.answers:
 			delete(p.pending, a.voter)
