@@ -235,8 +235,8 @@ type host struct {
 	port uint16
 }
 
-// errNamedSeed is about a seed in the form of etcd's --initial-cluster.
-const errNamedSeed = noAddress(`a seed takes no "name=" prefix: use host:port`)
+// errNamedSeed is about a seed in the form of etcd's --initial-cluster, or of Kafka's list of voters.
+const errNamedSeed = noAddress(`a seed takes no "name=" prefix, and no "id@": use host:port`)
 
 // hostOf looks at the form only. A name that nobody can resolve yet is no mistake: in many clusters
 // it comes to be with the first node.
@@ -277,7 +277,7 @@ func (h host) lookup(ctx context.Context, resolver *net.Resolver) ([]netip.Addr,
 	if ip, err := netip.ParseAddr(h.name); err == nil {
 		return []netip.Addr{ip}, nil
 	}
-	if strings.Contains(h.name, "=") {
+	if strings.ContainsAny(h.name, "=@") {
 		return nil, errNamedSeed
 	}
 	if strings.ContainsFunc(h.name, func(r rune) bool {

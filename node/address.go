@@ -93,6 +93,11 @@ func (c *Config) loopback() bool {
 	return true
 }
 
+// isNamedSeed reports whether a seed has the form of etcd's or Kafka's lists of members.
+func isNamedSeed(seed string) bool {
+	return !strings.Contains(seed, "://") && strings.ContainsAny(seed, "=@")
+}
+
 // isOwnSeed reports whether a seed is this node's address, as far as that shows without a lookup.
 func (c *Config) isOwnSeed(seed string) bool {
 	if strings.EqualFold(seed, c.Listen) || strings.EqualFold(seed, c.Advertise) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -357,6 +358,10 @@ func (c *Config) checkSecret(bad func(field, format string, args ...any)) {
 	case c.Secret != "" && len(c.Secret) < 16:
 		bad("Secret", "%d bytes: use 16 or more, preferably 32 random bytes", len(c.Secret))
 	case c.Secret == "" && c.SecretFile == "" && !c.loopback():
+		if slices.ContainsFunc(c.Join, isNamedSeed) { // the address after its name may well be loopback
+			bad("Join", `a seed takes no "name=" or "id@" prefix: use host:port`)
+			return
+		}
 		bad("Secret", "it may be empty only where Listen, Advertise and Join are all loopback: set Secret or SecretFile, with the same value on every node")
 	}
 }

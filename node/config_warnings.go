@@ -1,19 +1,70 @@
 package node
 
 import (
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/placeholder"
 )
 
-// warnOfLiteralPaths logs paths that look as if a shell was expected to process them. They are valid
-// and may hold data, so they are neither changed nor refused.
-func (c *Config) warnOfLiteralPaths() {
-	for _, p := range [...]struct{ field, path string }{{"Dir", c.Dir}, {"SecretFile", c.SecretFile}} {
-		if address.Trim(p.path) != p.path || p.path == "~" || strings.HasPrefix(p.path, "~/") || strings.HasPrefix(p.path, `~\`) || placeholder.Is(p.path) {
-			c.Logger.Warn(p.field+" is used literally: white space and quotes around it are part of the path, and ~ is not expanded, nor are variables", "path", display.Quote(p.path))
+// The values that these warnings concern are valid, and a cluster may depend on them, so they are neither changed
+// nor refused.
+
+const (
+	commentWarning     = " seems to end in a comment, which is part of the value; in an env file, a comment needs a line of its own"
+	placeholderWarning = " seems to have an unexpanded variable or a placeholder, which is used literally"
+)
+
+var (
+	// systemd keeps a comment after a value. If the value has quotes, it drops the space before the comment.
+	spacedComment = regexp.MustCompile(`\s#|#\s`)
+	anyComment    = regexp.MustCompile(`\s#|[^/\\]#[^/\\\d]`)
+)
+
+// warnOfLiteralValues logs settings that look as if a shell or a template was expected to process them.
+func (c *Config) warnOfLiteralValues() {
+	store, _ := c.Backups.Store.(backup.Dir)
+	for _, p := range [...]struct{ field, path string }{{"Dir", c.Dir}, {"SecretFile", c.SecretFile}, {"Backups.Store", string(store)}} {
+		log := c.Logger
+		if p.field != "SecretFile" { // which may be the secret by mistake
+			log = log.With("path", display.Quote(p.path))
+		}
+		home := p.path == "~" || strings.HasPrefix(p.path, "~/") || strings.HasPrefix(p.path, `~\`)
+		if anyComment.MatchString(p.path) {
+			log.Warn(p.field + commentWarning + "; check which path has your data before you correct it")
+		} else if address.Trim(p.path) != p.path || home || placeholder.InText(p.path) {
+			log.Warn(p.field + " is used literally: white space and quotes around it are part of the path, and ~ is not expanded, nor are variables and placeholders; " +
+				"check which path has your data, and write that out")
+		}
+	}
+	c.warnOfText("Zone", c.Zone)
+	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
+		c.warnOfText("Labels["+display.Quote(key)+"]", c.Labels[key])
+	}
+}
+
+func (c *Config) warnOfText(field, text string) {
+	isURL := strings.Contains(text, "://") // it may have a fragment
+	if spacedComment.MatchString(text) || (anyComment.MatchString(text) && !isURL) {
+		c.Logger.Warn(field + commentWarning)
+	} else if placeholder.InText(text) {
+		c.Logger.Warn(field + placeholderWarning + "; write the value out")
+	}
+}
+
+// warnOfLiteralSecrets is warnOfLiteralValues for secrets or keys, in which any character may occur by chance.
+func (c *Config) warnOfLiteralSecrets(field string, secrets [][]byte) {
+	const advice = "; if it is in use, keep it until you have rotated to the intended one"
+	for _, secret := range secrets {
+		if spacedComment.Match(secret) {
+			c.Logger.Warn(field + commentWarning + advice)
+		} else if placeholder.InSecret(string(secret)) {
+			c.Logger.Warn(field + placeholderWarning + advice)
 		}
 	}
 }

@@ -107,7 +107,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	cfg.warnOfLiteralPaths()
+	cfg.warnOfLiteralValues()
 	if cfg.ClientOnly && env.Listen == nil {
 		cfg.chooseClientAddress(ctx)
 	}
@@ -163,6 +163,8 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	if err != nil {
 		return err
 	}
+	cfg.warnOfLiteralSecrets("Secret", n.secrets.Current())
+	cfg.warnOfLiteralSecrets("Backups.Key", backupKeys)
 	// Read before the socket opens, so that no peer sees this node without its cluster.
 	clusterID, err := consensus.StoredCluster(id.Files, datadir.ConsensusPath(cfg.Dir))
 	if err != nil {

@@ -47,3 +47,19 @@ func Is(text string) bool {
 	rest := embedded.ReplaceAllString(text, "")
 	return len(rest) < len(text) && len(rest) < minSecret
 }
+
+var (
+	// described matches a description in angle brackets, as documentation has it.
+	described = regexp.MustCompile(`^<[\pL\d_.,:'-]+>$|<[^<>]*\pL[^<>]* [^<>]*>`)
+
+	// reference matches the beginning of a variable or a template.
+	reference = regexp.MustCompile(`\$[A-Za-z_{(]|%[A-Za-z_]{3,}%|\{\{.*\}\}|<\pL[^<>]*>`)
+)
+
+// InSecret reports whether a secret that [Is] accepts still seems to have a placeholder, which deserves a warning.
+func InSecret(text string) bool {
+	return !Is(text) && (described.MatchString(text) || embedded.MatchString(text))
+}
+
+// InText reports whether a text that is not random, such as a path, seems to have a placeholder.
+func InText(text string) bool { return Is(text) || reference.MatchString(text) }
