@@ -53,9 +53,7 @@ func (o *Victim) send() {
 			return
 		}
 		// Sent again until it is acknowledged: the origin counts the first copy and ignores the rest.
-		ctx, cancel := e.RequestContext(e.Ctx, RequestTimeout)
-		_, err := e.Peers.Call(ctx, o.Name, peermsg.MethodDone, peermsg.Encode(&m))
-		cancel()
+		_, err := Transfer(e.Ctx, e, 0, o.Name, peermsg.MethodDone, &m)
 		if err == nil {
 			o.told(len(m.Ends))
 			pause = RetryDelay

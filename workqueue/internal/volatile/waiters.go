@@ -88,8 +88,10 @@ func (e *Engine) askOrigin(ctx context.Context, node string, m *peermsg.WaitRequ
 	if !e.alive(node) { // or each round of waiters would wait for its own timeout
 		return a, nil
 	}
-	// The timeout is longer than the origin holds the call, so that its answer is still awaited.
-	err = peermsg.Call(ctx, e.Peers, holdWait+e.Stretch(steal.RequestTimeout), node, peermsg.MethodWait, m, &a)
+	raw, err := steal.Transfer(ctx, e.Env, holdWait, node, peermsg.MethodWait, m)
+	if err == nil {
+		err = peermsg.Decode(raw, &a)
+	}
 	return a, err
 }
 
@@ -163,7 +165,8 @@ func (e *Engine) pollOnce(o *origin, q polledQueue, numbers []uint64) (ended boo
 	for len(numbers) > 0 {
 		m := peermsg.PollRequest{Queue: q.name, Instance: q.instance, Numbers: numbers[:min(len(numbers), maxPolled)]}
 		var a peermsg.PollResponse
-		if peermsg.Call(e.Ctx, e.Peers, e.Stretch(steal.RequestTimeout), o.node, peermsg.MethodPoll, &m, &a) != nil || a.Examined == 0 {
+		raw, err := steal.Transfer(e.Ctx, e.Env, 0, o.node, peermsg.MethodPoll, &m)
+		if err != nil || peermsg.Decode(raw, &a) != nil || a.Examined == 0 {
 			break
 		}
 		numbers = numbers[min(a.Examined, len(numbers)):]

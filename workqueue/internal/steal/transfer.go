@@ -1,0 +1,42 @@
+package steal
+
+import (
+	"context"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/wait"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
+)
+
+const (
+	// maxTransfer limits a call to a peer that keeps answering others.
+	maxTransfer = 2 * time.Minute
+	probeEvery  = RequestTimeout / 8
+)
+
+// Transfer makes a call that carries payloads or results, which may take long on a slow link. It fails once the peer
+// has been silent for RequestTimeout, so a dead peer costs no more than in any other call. hold is how long the
+// peer may wait before it answers.
+func Transfer(ctx context.Context, e *executor.Env, hold time.Duration, to, method string, req peermsg.Message) ([]byte, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer time.AfterFunc(hold+probeEvery, func() {
+		e.Go(func() { whileAnswering(ctx, e, to, func() { cancel(context.DeadlineExceeded) }) })
+	}).Stop()
+	return e.Peers.Call(ctx, to, method, peermsg.Encode(req))
+}
+
+// whileAnswering probes a peer until ctx ends, and calls giveUp after a silence or after maxTransfer. The probe
+// cancels no tasks, which every release answers without an effect.
+func whileAnswering(ctx context.Context, e *executor.Env, peer string, giveUp func()) {
+	silence := time.AfterFunc(e.Stretch(RequestTimeout)-probeEvery, giveUp)
+	defer silence.Stop()
+	defer time.AfterFunc(maxTransfer, giveUp).Stop()
+	for ctx.Err() == nil {
+		if _, err := e.Peers.Call(ctx, peer, peermsg.MethodCancel, peermsg.Encode(&peermsg.Cancel{})); err == nil {
+			silence.Reset(e.Stretch(RequestTimeout))
+		}
+		wait.Sleep(ctx, probeEvery)
+	}
+}

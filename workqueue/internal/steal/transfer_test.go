@@ -1,0 +1,39 @@
+package steal
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
+)
+
+// dyingPeer never completes a transfer, and answers other calls until its death.
+type dyingPeer struct {
+	executor.Peers
+	death time.Time
+}
+
+func (p dyingPeer) Call(ctx context.Context, _, method string, _ []byte) ([]byte, error) {
+	if method == peermsg.MethodCancel && time.Now().Before(p.death) {
+		return nil, nil
+	}
+	<-ctx.Done()
+	return nil, context.Cause(ctx)
+}
+
+func TestATransferEndsWhenItsPeerFallsSilent(t *testing.T) {
+	for life, want := range map[time.Duration]time.Duration{0: RequestTimeout, time.Minute + 1: time.Minute + RequestTimeout, time.Hour: maxTransfer + probeEvery} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			e := &executor.Env{Ctx: t.Context(), Peers: dyingPeer{death: began.Add(life)}}
+			_, err := Transfer(t.Context(), e, 0, "victim", peermsg.MethodDone, &peermsg.Report{})
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, want, time.Since(began))
+		})
+	}
+}
