@@ -45,7 +45,7 @@ func (q *Queue[T]) decodePayload(b []byte, into *T) error {
 			return nil
 		}
 	}
-	return wire.UnmarshalPayload(b, into)
+	return q.executor.Misreads.Decode("a payload", b, into)
 }
 
 // unencodable turns an error of the encoder into an [*InvalidError]. The error of a value's own

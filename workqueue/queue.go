@@ -301,6 +301,7 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 		err = fmt.Errorf("wait for %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
 	r.Value = wire.PrefixConverted(r.Value) // a copy: the source has one for all who wait
+	q.executor.Misreads.Track(r.Value)
 	// By an empty one callers know that the task has succeeded, and an error or a reason may be empty.
 	if r.Err == "" && r.State != "done" {
 		r.Err = r.State

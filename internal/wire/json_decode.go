@@ -16,7 +16,7 @@ import (
 // unmarshalText decodes a payload in text form. A Go payload that was passed on is read by msgpack alone;
 // see json_notation.go. Any other document has the value that encoding/json gives it, except as
 // json_mixed.go says. Errors quote no values.
-func unmarshalText(doc []byte, v any) (err error) {
+func (r *jsonReader) unmarshalText(doc []byte, v any) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // the type's methods are the user's
 			err = fmt.Errorf("decode %T: %w: it panicked: %v", v, ErrMalformed, p)
@@ -26,10 +26,11 @@ func unmarshalText(doc []byte, v any) (err error) {
 	if into.Kind() != reflect.Pointer || into.IsNil() {
 		return fmt.Errorf("decode %T: %w: it is not a pointer to a value", v, ErrMalformed)
 	}
-	if b, ok := asGoPayload(bytes.TrimSpace(doc), into.Type().Elem()); ok {
+	if b, doubt, ok := asGoPayload(bytes.TrimSpace(doc), into.Type().Elem()); ok {
+		r.doubt = doubt
 		return Unmarshal(b, v)
 	}
-	if err := readText(doc, into.Elem(), false); err != nil {
+	if err := r.readText(doc, into.Elem(), false); err != nil {
 		return fmt.Errorf("decode %T: %w", v, err)
 	}
 	return nil
@@ -78,7 +79,7 @@ func tryJSON(doc []byte, v reflect.Value) error {
 
 // readText decodes doc into v. If encoding/json refuses it, each part gets its own try. With
 // base64, which a json tag implies, a string for a []byte is base64 rather than the bytes themselves.
-func readText(doc []byte, v reflect.Value, base64 bool) error {
+func (r *jsonReader) readText(doc []byte, v reflect.Value, base64 bool) error {
 	t := v.Type()
 	if takesTextForm(t) {
 		return Unmarshal(textForm(plainText, doc), v.Addr().Interface())
@@ -90,18 +91,18 @@ func readText(doc []byte, v reflect.Value, base64 bool) error {
 		if v.IsNil() {
 			v.Set(reflect.New(t.Elem()))
 		}
-		return readText(doc, v.Elem(), base64)
+		return r.readText(doc, v.Elem(), base64)
 	}
 	ambiguous := hasAmbiguousValues(t)
 	switch {
 	case ownsJSON && !hasGoNames(doc, t):
 	case ownsJSON, ownsMsgpack && t.Kind() == reflect.Slice, // such as msgpack.RawMessage
 		ambiguous && (t.Kind() == reflect.Interface || isBytes(t) && !base64):
-		if readConverted(doc, v) == nil {
+		if r.readConverted(doc, v) == nil {
 			return nil
 		}
 	}
-	readParts := partsReader(doc, t)
+	readParts := r.partsReader(doc, t)
 	if ambiguous && readParts != nil {
 		return readParts(doc, v, base64)
 	}
@@ -114,33 +115,34 @@ func readText(doc []byte, v reflect.Value, base64 bool) error {
 	case readParts != nil:
 		return readParts(doc, v, base64)
 	}
-	return readConverted(doc, v)
+	return r.readConverted(doc, v)
 }
 
 // partsReader returns the function that reads doc into a t part by part, or nil if it must be read as a whole.
-func partsReader(doc []byte, t reflect.Type) func(doc []byte, v reflect.Value, base64 bool) error {
+func (r *jsonReader) partsReader(doc []byte, t reflect.Type) func(doc []byte, v reflect.Value, base64 bool) error {
 	switch tag, _ := tagOf(doc); {
 	case tag != "" || way(t, 1) >= 0:
 	case doc[0] == '{' && t.Kind() == reflect.Struct && !endless(t):
-		return readMembers
+		return r.readMembers
 	case doc[0] == '{' && t.Kind() == reflect.Map:
-		return readEntries
+		return r.readEntries
 	case doc[0] == '[' && (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && t.Elem().Kind() != reflect.Uint8:
-		return readElements
+		return r.readElements
 	}
 	return nil
 }
 
 // readConverted decodes doc as a payload in converted form.
-func readConverted(doc []byte, v reflect.Value) error {
+func (r *jsonReader) readConverted(doc []byte, v reflect.Value) error {
 	b, _, err := ConvertJSON(doc)
 	if err != nil {
 		return textMismatch(doc, v.Type(), nil)
 	}
 	if way(v.Type(), 1) >= 0 && (isMap(b[0]) || isArray(b[0])) {
+		r.doubt.noteMethod(v.Type())
 		return Unmarshal(MarkJSON(b), v.Addr().Interface())
 	}
-	return adaptJSON(b, v.Addr().Interface())
+	return r.adaptJSON(b, v.Addr().Interface())
 }
 
 func textMismatch(doc []byte, t reflect.Type, refusal error) error {
@@ -162,7 +164,7 @@ func textMismatch(doc []byte, t reflect.Type, refusal error) error {
 	return fmt.Errorf("this %s is not a valid %v%s: %w", kind, t, where, ErrMalformed)
 }
 
-func readElements(doc []byte, v reflect.Value, base64 bool) error {
+func (r *jsonReader) readElements(doc []byte, v reflect.Value, base64 bool) error {
 	if n := countItems(doc); v.Kind() == reflect.Slice {
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 	} else if n > v.Len() {
@@ -170,7 +172,7 @@ func readElements(doc []byte, v reflect.Value, base64 bool) error {
 	}
 	i := 0
 	for _, item := range rawjson.Items(doc) {
-		if err := readText(item, v.Index(i), base64); err != nil {
+		if err := r.readText(item, v.Index(i), base64); err != nil {
 			return fmt.Errorf("element %d: %w", i, err)
 		}
 		i++
@@ -182,18 +184,18 @@ func member(key, value []byte) []byte {
 	return slices.Concat([]byte{'{'}, key, []byte{':'}, value, []byte{'}'})
 }
 
-func readEntries(doc []byte, v reflect.Value, base64 bool) error {
+func (r *jsonReader) readEntries(doc []byte, v reflect.Value, base64 bool) error {
 	t := v.Type()
 	if v.IsNil() {
 		v.Set(reflect.MakeMap(t))
 	}
 	for key, value := range rawjson.Members(doc) {
 		elem, keys := reflect.New(t.Elem()).Elem(), reflect.New(reflect.MapOf(t.Key(), reflect.TypeFor[bool]()))
-		if err := readText(value, elem, base64); err != nil {
+		if err := r.readText(value, elem, base64); err != nil {
 			return err
 		}
 		if entry := member(key, []byte("true")); strictJSON(entry, keys.Interface()) != nil { // keys have rules of their own
-			if err := readConverted(entry, keys.Elem()); err != nil {
+			if err := r.readConverted(entry, keys.Elem()); err != nil {
 				return err
 			}
 		}
@@ -204,7 +206,7 @@ func readEntries(doc []byte, v reflect.Value, base64 bool) error {
 	return nil
 }
 
-func readMembers(doc []byte, v reflect.Value, _ bool) error {
+func (r *jsonReader) readMembers(doc []byte, v reflect.Value, _ bool) error {
 	t := v.Type()
 	for quoted, value := range rawjson.Members(doc) {
 		key := rawjson.Unquote(quoted)
@@ -229,21 +231,23 @@ func readMembers(doc []byte, v reflect.Value, _ bool) error {
 			}
 			field = reflect.Indirect(field).Field(i)
 		}
-		read := readText
+		read := r.readText
 		if !field.CanSet() { // an embedded struct that is not exported, given as a whole
-			read = readHidden
+			read = r.readHidden
 		}
+		before := r.doubt
 		if err := read(value, field, f.Tag.Get("json") != "" && !isCalled(f, key)); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
+		r.doubt.locate(before, f)
 	}
 	return nil
 }
 
 // readHidden sets the exported fields of a struct that cannot be set as a whole.
-func readHidden(doc []byte, v reflect.Value, base64 bool) error {
+func (r *jsonReader) readHidden(doc []byte, v reflect.Value, base64 bool) error {
 	whole := reflect.New(v.Type()).Elem()
-	err := readText(doc, whole, base64)
+	err := r.readText(doc, whole, base64)
 	for i := range v.NumField() {
 		if v.Field(i).CanSet() {
 			v.Field(i).Set(whole.Field(i))

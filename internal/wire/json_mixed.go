@@ -86,7 +86,7 @@ func isEnumNumber(doc []byte, t reflect.Type, refusal error) bool {
 		return true
 	}
 	v := reflect.New(t)
-	if readConverted(doc, v.Elem()) != nil {
+	if new(jsonReader).readConverted(doc, v.Elem()) != nil {
 		return false
 	}
 	written, err := json.Marshal(v.Interface())

@@ -23,18 +23,18 @@ type signs struct {
 	kind     bool // that value is not even of the kind that encoding/json expects
 }
 
-// asGoPayload returns the msgpack encoding of doc if it is a t in Go notation. A document that fits both
-// notations equally well is left to encoding/json.
-func asGoPayload(doc []byte, t reflect.Type) (b []byte, ok bool) {
+// asGoPayload returns the msgpack encoding of doc if it is a t in Go notation, and what that reading leaves out.
+// A document that fits both notations equally well is left to encoding/json.
+func asGoPayload(doc []byte, t reflect.Type) (b []byte, doubt Doubt, ok bool) {
 	defer func() { _ = recover() }() // the type's methods are the user's
 	r := newRestorer()
 	if takesTextForm(t) || !r.restore(doc, t) || r.signs == (signs{}) {
-		return nil, false
+		return nil, doubt, false
 	}
 	// Fields are missing if the reader's type has more than the producer's. More often a person has left
 	// them out, so such a document needs stronger signs.
-	ok = !r.partial || r.signs.spelling && r.signs.quoted || r.signs.kind && readText(doc, reflect.New(t).Elem(), false) != nil
-	return r.out.Bytes(), ok && Unmarshal(r.out.Bytes(), reflect.New(t).Interface()) == nil
+	ok = !r.partial || r.signs.spelling && r.signs.quoted || r.signs.kind && new(jsonReader).readText(doc, reflect.New(t).Elem(), false) != nil
+	return r.out.Bytes(), r.doubt, ok && Unmarshal(r.out.Bytes(), reflect.New(t).Interface()) == nil
 }
 
 // goOnlyNames returns the msgpack names of fields that encoding/json writes for none of them. Fields under

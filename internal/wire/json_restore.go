@@ -20,6 +20,7 @@ type restorer struct {
 	converter
 	out     bytes.Buffer
 	signs   signs
+	doubt   Doubt
 	partial bool // a field is missing
 }
 
@@ -47,6 +48,7 @@ func (r *restorer) restore(doc []byte, t reflect.Type) bool {
 	if !ok || plain && !hasUnmarshalJSON(t) {
 		return ok
 	}
+	r.doubt.noteMethod(t)
 	b, v := r.out.Bytes()[start:], reflect.New(t)
 	if Unmarshal(b, v.Interface()) != nil {
 		return false
@@ -123,9 +125,14 @@ func (r *restorer) members(doc []byte, l *structLayout) bool {
 		key := rawjson.Unquote(quoted)
 		f, found := l.fields[key]
 		neverNil := len(l.zero[key]) > 0 && l.zero[key][0] != msgpcode.Nil
-		if !found || seen[key] || value[0] == 'n' && neverNil || r.EncodeString(key) != nil || !r.restore(value, f.Type) {
+		if !found || seen[key] || value[0] == 'n' && neverNil || r.EncodeString(key) != nil {
 			return false
 		}
+		start, before := r.out.Len(), r.doubt
+		if !r.restore(value, f.Type) {
+			return false
+		}
+		r.doubt.noteField(before, f, r.out.Bytes()[start:])
 		seen[key] = true
 		r.signs.spelling = r.signs.spelling || l.goOnly[key]
 	}

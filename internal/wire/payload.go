@@ -52,34 +52,49 @@ func isEmptyArray(b []byte) bool {
 // JSON it also accepts the names and values that encoding/json does, and refuses a key that matches
 // no field.
 func UnmarshalPayload(b []byte, v any) error {
+	_, err := ReadPayload(b, v)
+	return err
+}
+
+// ReadPayload is [UnmarshalPayload], and also says why the value may not be what the writer meant.
+func ReadPayload(b []byte, v any) (Doubt, error) {
 	if doc, ok := JSONText(b); ok {
-		return unmarshalText(doc, v)
+		var r jsonReader
+		err := r.unmarshalText(doc, v)
+		return r.doubt, err
 	}
 	t := reflect.TypeOf(v)
 	if t == nil || t.Kind() != reflect.Pointer || len(b) == 0 {
-		return Unmarshal(b, v)
+		return Doubt{}, Unmarshal(b, v)
 	}
 	// A bare string has no mark, but Marshal writes the types with a text form as bytes.
 	fromJSON := markedJSON(b) && way(t, 1) < 0 || msgpcode.IsString(b[0]) && way(t, 1) > wayMsgpack && t.Elem().Kind() != reflect.String
 	if fromJSON && Check(b, MaxElements) == nil {
-		if err := adaptJSON(b, v); err != nil {
-			return fmt.Errorf("decode %T: %w", v, err)
+		var r jsonReader
+		if err := r.adaptJSON(b, v); err != nil {
+			return Doubt{}, fmt.Errorf("decode %T: %w", v, err)
 		}
-		return nil
+		return r.doubt, nil
 	}
 	err := Unmarshal(b, v)
 	if err != nil && (isMap(b[0]) || isArray(b[0])) && way(t, 1) < 0 && Check(b, MaxElements) == nil {
 		if err := new(adapter).value(b, t, ""); err != nil {
-			return fmt.Errorf("decode %T: %w", v, err)
+			return Doubt{}, fmt.Errorf("decode %T: %w", v, err)
 		}
 	}
-	return err
+	if err == nil && sharesNoField(b, reflect.ValueOf(v)) {
+		return Doubt{Kind: NoSharedField}, nil
+	}
+	return Doubt{}, err
 }
+
+// jsonReader decodes one payload that was written as JSON.
+type jsonReader struct{ doubt Doubt }
 
 // adaptJSON decodes a checked value that was converted from JSON. One that msgpack reads as it is may
 // be a printed Go payload, to which UnmarshalJSON methods do not apply. Any other was written for
 // encoding/json, so they go first.
-func adaptJSON(b []byte, v any) error {
+func (r *jsonReader) adaptJSON(b []byte, v any) error {
 	a := adapter{fromJSON: true}
 	err := a.value(b, reflect.TypeOf(v), "")
 	if err != nil || a.usedJSON {
@@ -89,6 +104,7 @@ func adaptJSON(b []byte, v any) error {
 	if err != nil {
 		return err
 	}
+	r.doubt = cmp.Or(r.doubt, a.doubt)
 	return Unmarshal(a.out, v)
 }
 
@@ -98,6 +114,7 @@ type adapter struct {
 	methodsFirst bool // UnmarshalJSON is tried before msgpack
 
 	usedJSON bool // a name or a value was read by the rules of encoding/json
+	doubt    Doubt
 	out      []byte
 }
 
@@ -118,10 +135,12 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 		return nil
 	case way(t, 1) >= 0:
 	case isMap(b[0]) && kind == reflect.Struct && !endless(t):
+		a.doubt.noteMethod(t)
 		return a.structure(a.open(b), t)
 	case a.fromJSON && kind == reflect.Struct && t.NumField() > 0 && isEmptyArray(b): // msgpack would read a zero struct
 		return mismatch(b, t, ErrMalformed)
 	case isMap(b[0]) && kind == reflect.Map:
+		a.doubt.noteMethod(t)
 		for entry := range slices.Chunk(a.open(b), 2) {
 			if err := a.scalar(entry[0], t.Key(), ",string"); err != nil { // JSON quotes every key
 				return fmt.Errorf("a key: %w", err)
@@ -132,6 +151,7 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 		}
 		return nil
 	case isArray(b[0]) && (kind == reflect.Slice || kind == reflect.Array) && t.Elem().Kind() != reflect.Uint8:
+		a.doubt.noteMethod(t)
 		for i, item := range a.open(b) {
 			if err := a.value(item, t.Elem(), tag); err != nil {
 				return fmt.Errorf("element %d: %w", i, err)
@@ -180,12 +200,15 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 		}
 		seen[name(f)] = true
 		encoded, err := Marshal(name(f))
-		if a.out = append(a.out, encoded...); err == nil {
+		a.out = append(a.out, encoded...)
+		start, before := len(a.out), a.doubt
+		if err == nil {
 			err = a.value(entry[1], f.Type, tag)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
+		a.doubt.noteField(before, f, a.out[start:])
 	}
 	return nil
 }
@@ -214,12 +237,14 @@ func (a *adapter) scalar(b []byte, t reflect.Type, tag string) error {
 	err := Unmarshal(b, reflect.New(t).Interface())
 	if a.fromJSON && (err != nil || msgpcode.IsString(b[0]) && (tag != "" || hasUnmarshalText(t))) {
 		if converted, ok := viaJSON(b, t, strings.Contains(tag, ",string")); ok {
-			b, err, a.usedJSON = converted, nil, a.usedJSON || err != nil
+			a.out, a.usedJSON = append(a.out, converted...), a.usedJSON || err != nil
+			return nil
 		}
 	}
 	if a.fromJSON && err != nil {
 		return mismatch(b, t, err)
 	}
+	a.doubt.noteMethod(t)
 	a.out = append(a.out, b...)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue/internal/misread"
 )
 
 // TaskID names a task in its queue for ever. It is text and may be stored. The id
@@ -36,7 +37,7 @@ func (r Result) Into(v any) error {
 	case len(r.Value) == 0:
 		return fmt.Errorf("task is %s: its handler set no result", r.State)
 	}
-	return wire.UnmarshalPayload(wire.TrimConverted(r.Value), v)
+	return misread.Of(r.Value).Decode("a result", wire.TrimConverted(r.Value), v)
 }
 
 // Filter names tasks: those that are all of what it says.
