@@ -141,7 +141,9 @@ func TestFailingTasksRetryThenDie(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, want[k].State, r.State, "task %d: %+v", k, r)
 			require.Equal(t, want[k].Attempts, r.Attempts, "task %d: %+v", k, r)
-			require.Equal(t, want[k].Err, r.Err, "task %d", k)
+			text, _, located := strings.Cut(r.Err, " (at queue_test.go:")
+			require.Equal(t, want[k].Err, text, "task %d", k)
+			require.Equal(t, k == 3, located, "only a panic names its place")
 		}
 		mu.Lock()
 		defer mu.Unlock()

@@ -267,7 +267,8 @@ func TestAttemptHooksHearHowEachAttemptEnded(t *testing.T) {
 		for _, e := range log.of("attempt")[3:] {
 			ends = append(ends, fmt.Sprint(e.task.Attempt, e.ends))
 		}
-		require.Equal(t, []string{"3 [handler panicked: broken]", "4 [handler ended its goroutine]", "5 [<nil>]"}, ends)
+		require.Regexp(t, `^3 \[handler panicked: broken \(at hooks_test.go:\d+\)\]$`, ends[0])
+		require.Equal(t, []string{"4 [handler ended its goroutine]", "5 [<nil>]"}, ends[1:])
 	})
 }
 

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"runtime"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
@@ -82,10 +85,26 @@ func interrupted(ctx context.Context) bool {
 	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), queuetype.ErrTimeout)
 }
 
-// Panicked logs the panic that its caller has recovered, and returns it as an error. Only the log gets
-// the stack, because errors are stored with the task.
+// Panicked logs the panic that its caller has recovered, and returns it as an error with its file and line.
+// Only the log gets the stack, because errors are stored with the task.
 func (x *Executor) Panicked(j *Job, p any) error {
-	err := fmt.Errorf("handler panicked: %v", p)
+	err := fmt.Errorf("handler panicked: %v%s", p, panicSite())
 	x.warn("panicked", j, "a handler panicked", err.Error(), "panic", p, "stack", string(debug.Stack()))
 	return err
+}
+
+// panicSite returns " (at file.go:12)" for the panic that is being recovered, or "".
+func panicSite() string {
+	var callers [32]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers[:])])
+	for panicking, more := false, true; more; {
+		var f runtime.Frame
+		f, more = frames.Next()
+		inRuntime := strings.HasPrefix(f.Function, "runtime.") || strings.HasPrefix(f.Function, "internal/runtime/")
+		if panicking && !inRuntime {
+			return fmt.Sprintf(" (at %s:%d)", path.Base(f.File), f.Line)
+		}
+		panicking = panicking || f.Function == "runtime.gopanic"
+	}
+	return ""
 }
