@@ -9,8 +9,9 @@ import (
 // It needs no closing.
 //
 // A handler frees its worker while it waits with its own context in [Queue.Wait], in
-// [Queue.GroupProgress] or for a saga's run. It then takes the next free worker, and exceeds the limit only
-// if that context has ended. A hung handler frees its worker too, unless the pool has only one.
+// [Queue.GroupProgress] or for a saga's run. It then takes the next free worker. It exceeds the limit only
+// if that context has ended or, in a pool of more than one, if it has waited for half of what was left of its
+// Timeout. A hung handler frees its worker too, unless the pool has only one.
 type Pool struct{ shared executor.SharedPool }
 
 // NewPool returns a pool of n workers. [Queue.Handle] refuses the pool unless n is 1 to 65 536.

@@ -406,3 +406,54 @@ func TestATaskThatWaitsForAPoolIsNotWithoutWorkers(t *testing.T) {
 		requireReason(WaitNoWorker)
 	})
 }
+
+func TestAWaiterExceedsThePoolOnlyToAvoidItsTimeout(t *testing.T) {
+	for name, c := range map[string]struct {
+		size, peak int
+		timeout    time.Duration
+		state      string
+	}{
+		"at risk":        {2, 3, 10 * time.Second, "done"},
+		"a long timeout": {2, 2, time.Minute, "done"},
+		"no timeout":     {2, 2, 0, "done"},
+		"a pool of one":  {1, 1, 10 * time.Second, "dead"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+				pool := NewPool(c.size)
+				var all usage
+				child := handleQueue(t, nodes[0], "child", Config{}, Workers{}, working(100*time.Millisecond))
+				long := handleQueue(t, nodes[0], "long", Config{}, Workers{Pool: pool}, working(20*time.Second, &all))
+				parent := handleQueue(t, nodes[0], "parent", Config{Timeout: c.timeout, MaxAttempts: 1}, Workers{Pool: pool}, func(ctx context.Context, task *Task[load]) error {
+					long.fill(t, c.size)
+					for range 10 {
+						if err := submitAndWait(ctx, child.Queue); err != nil {
+							return err
+						}
+					}
+					return working(time.Second, &all)(ctx, task)
+				})
+				requireEnd(t, parent.Queue, submitLoad(t, parent.Queue, 0), c.state, 1)
+				require.Equal(t, c.peak, all.now().peak)
+			})
+		})
+	}
+}
+
+func TestABurstSpreadsOverIdlePoolsAlsoAfterTheyWereFull(t *testing.T) {
+	poolBubble(t, 3, func(t *testing.T, _ *world, nodes []*node) {
+		var used [3]usage
+		var q handled
+		for i, n := range nodes {
+			q = handleQueue(t, n, "videos", Config{}, Workers{Pool: NewPool(10)}, working(5*time.Second, &used[i]))
+		}
+		for _, burst := range []int{12, 30, 12} {
+			pass(6 * time.Second)
+			q.fill(t, burst)
+			pass(time.Second)
+			for i := range used {
+				require.Equal(t, burst/3, used[i].now().running)
+			}
+		}
+	})
+}

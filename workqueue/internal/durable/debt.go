@@ -111,7 +111,7 @@ func (d *Queue) Demand() int {
 	if h.hunger <= 0 || h.asking || h.busy()+coming >= d.Capacity()-d.UnbackedCapacity() {
 		return 0
 	}
-	return min(d.Target()-h.busy()-coming, d.Options.Steal.Batch)
+	return min(d.Target()-d.UnbackedCapacity()-h.busy()-coming, d.Options.Steal.Batch)
 }
 
 func (d *Queue) Steal(o *steal.Victim, want int) {

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
@@ -28,6 +30,7 @@ type hand struct {
 	cancel  context.CancelCauseFunc
 
 	combiner *combiner[*hand] // of the ends of its session; nil if it is borrowed
+	supplied wait.Signal      // the task table has said what is left of the request
 
 	mu       sync.Mutex // guards what follows
 	claims   map[command.TaskID]*claim
@@ -124,7 +127,7 @@ func ClaimContext(j *executor.Job) context.Context { return handOf(j).ctx }
 
 func newHand(d *Queue, c tenure, session command.SessionID) *hand {
 	h := &hand{
-		durable: d, claimer: c, session: session,
+		durable: d, claimer: c, session: session, supplied: wait.NewSignal(),
 		claims: map[command.TaskID]*claim{}, refused: map[command.Token]struct{}{}, heard: map[command.Token]func(bool){},
 	}
 	// The handlers' contexts hang on this one, and the session's ends for its owner before
@@ -224,6 +227,7 @@ func (h *hand) assigned(a command.Assignment) {
 		fresh = append(fresh, c.job)
 	}
 	h.newest = newest
+	maps.DeleteFunc(h.refused, func(claim command.Token, _ struct{}) bool { return claim <= newest }) // newest covers these now
 	h.advertise()
 	h.mu.Unlock()
 	// Outside of the lock, because a worker that ends its job at once takes it.

@@ -2,9 +2,11 @@ package durable
 
 import (
 	"context"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // A queue in a shared pool keeps workers reserved while it asks for tasks, so the pool must learn when
@@ -29,13 +31,7 @@ func (d *Queue) checkRefunds(ctx context.Context) {
 // tasks, and the pool must not consider the queue empty then.
 func (h *hand) readUnfilled() {
 	d := h.durable
-	if !d.Pooled() {
-		return
-	}
-	h.mu.Lock()
-	filled := h.hunger <= 0
-	h.mu.Unlock()
-	if filled {
+	if !d.Pooled() || h.awaitFilled() {
 		return
 	}
 	ctx, cancel := d.engine.RequestContext(h.ctx, answerTime)
@@ -46,5 +42,23 @@ func (h *hand) readUnfilled() {
 		h.mu.Lock()
 		h.unfilled = int(a.Want)
 		h.mu.Unlock()
+	}
+}
+
+const (
+	// The read of readUnfilled lists all claims. With more than manyClaims, it is cheaper to wait for fillWait first.
+	manyClaims = 64
+	fillWait   = 10 * time.Millisecond
+)
+
+// awaitFilled reports whether all tasks of the last request have arrived.
+func (h *hand) awaitFilled() bool {
+	for end := time.Now().Add(fillWait); ; {
+		h.mu.Lock()
+		filled, costly := h.hunger <= 0, len(h.claims) > manyClaims
+		h.mu.Unlock()
+		if filled || !costly || !time.Now().Before(end) || !wait.SleepOr(h.ctx, time.Until(end), h.supplied) {
+			return filled
+		}
 	}
 }

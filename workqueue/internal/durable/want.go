@@ -140,6 +140,7 @@ func (h *hand) ask() {
 // gives more than that: who believed the larger number would not ask again. h.mu is held.
 func (h *hand) hear(a *command.Assignment) {
 	h.total, h.hunger = a.Total, int(min(a.Want, uint64(h.wish)))
+	h.supplied.Notify()
 }
 
 // recheck compares our claims with the ledger's: news of them may have been lost (protocol 15).

@@ -25,15 +25,17 @@ type Share struct {
 	held     int  // slots
 	reserved int  // slots for tasks that are asked for
 	expected int  // tasks that recent ends may release; see expectSuccessor
-	empty    bool // the task table has left a request unfilled
+	spare    bool // the pool has a spare slot
 	ending   bool // the current update ends an attempt, whose worker will call the source itself
 
 	lead float64 // slot time for each unit of weight, in ns, that it has had more than a waiting queue
 
+	// Written under Pool.mu.
+	empty     atomic.Bool  // the task table has left a request unfilled
 	withheld  atomic.Int64 // workers for which no task may be claimed
 	prefetch  atomic.Int64 // workers for which short tasks are claimed ahead
 	lastStart atomic.Int64 // Unix ns
-	spare     atomic.Bool  // see poolState
+	unbacked  atomic.Int64 // see UnbackedCapacity
 	stalled   atomic.Bool
 }
 
@@ -41,7 +43,8 @@ func (s *Share) slots() int { return s.held + s.reserved }
 
 // join reports false if another Handle call of the queue, whose context has not ended, has a share.
 func (s *Share) join(ctx context.Context, x *Executor, workers int) bool {
-	s.executor, s.ctx, s.workers, s.empty = x, ctx, workers, true
+	s.executor, s.ctx, s.workers = x, ctx, workers
+	s.empty.Store(true)
 	s.left, s.starts, s.changed = make(chan struct{}), make(chan *slot, workers), wait.NewSignal()
 	s.withheld.Store(int64(workers))
 	for !x.share.CompareAndSwap(nil, s) {
@@ -78,7 +81,7 @@ func (s *Share) start() bool {
 	if s.executor.inbox.take(one[:]) == 0 {
 		return false
 	}
-	t := &slot{share: s, job: one[0], began: time.Now()}
+	t := &slot{share: s, job: one[0], began: s.Pool.lastUpdate}
 	t.setHeld(true)
 	s.active++
 	s.lastStart.Store(t.began.UnixNano())
@@ -91,7 +94,7 @@ func (s *Share) start() bool {
 // priority would have the slot by then. The moment is a twentieth of the attempt, which limits the waste.
 func (s *Share) expectSuccessor(ran time.Duration) {
 	patience := min(ran/20, shedAfter)
-	if patience < time.Millisecond || s.spare.Load() {
+	if patience < time.Millisecond || s.spare {
 		return
 	}
 	s.expected++
@@ -105,7 +108,7 @@ func (s *Share) expectSuccessor(ran time.Duration) {
 
 // trimReservations frees the slots of an empty queue that no task will use.
 func (s *Share) trimReservations(coming int) {
-	if s.empty {
+	if s.empty.Load() {
 		s.reserved = min(s.reserved, coming+s.expected+s.executor.inbox.len())
 	}
 }
@@ -113,21 +116,33 @@ func (s *Share) trimReservations(coming int) {
 // publish sets what the executor's Capacity and Prefetch depend on.
 func (s *Share) publish(pool poolState) {
 	tasks, prefetch := s.active+s.reserved, int64(s.slots())
-	if s.empty && s.reserved == 0 && (!pool.mayStall || !s.executor.handBackCostsStart()) {
+	if s.empty.Load() && s.reserved == 0 && (!pool.mayStall || !s.executor.handBackCostsStart()) {
 		tasks++
 	}
+	if s.empty.Load() && !pool.crowded && s.executor.inbox.len() == 0 && !s.executor.handBackCostsStart() {
+		tasks = max(tasks, min(s.workers, s.Pool.Size))
+	}
+	unbacked := max(tasks-s.active-s.reserved, 1) - pool.spare
 	if pool.stalled {
 		prefetch = 0
 	}
 	withheld := int64(max(s.workers-tasks, 0))
-	changed := s.withheld.Swap(withheld) != withheld
-	changed = s.prefetch.Swap(prefetch) != prefetch || changed
-	s.spare.Store(pool.spare)
-	s.stalled.Store(pool.stalled)
+	withheldChanged, prefetchChanged := set(&s.withheld, withheld), set(&s.prefetch, prefetch)
+	changed := withheldChanged || prefetchChanged
+	s.spare = pool.spare > 0
+	set(&s.unbacked, int64(max(unbacked, 0)))
+	if s.stalled.Load() != pool.stalled {
+		s.stalled.Store(pool.stalled)
+	}
 	if changed && !s.ending || pool.stalled && s.executor.inbox.len() > 0 {
 		s.changed.Notify()
 	}
 	s.ending = false
+}
+
+// set stores a value only if it differs, because publish runs for every queue at the end of every task.
+func set(a *atomic.Int64, value int64) (changed bool) {
+	return a.Load() != value && a.Swap(value) != value
 }
 
 // adjust applies what publish has set.
@@ -146,11 +161,11 @@ func (x *Executor) handBackCostsStart() bool {
 // Pooled reports whether a Handle call of the queue uses a [SharedPool].
 func (x *Executor) Pooled() bool { return x.share.Load() != nil }
 
-// UnbackedCapacity is the part of Capacity that only stands for the request of an empty queue, while its
-// pool has no slot to spare. Nothing should be stolen for it.
+// UnbackedCapacity is the part of Capacity that only stands for the request of an empty queue, beyond the
+// slots that its pool has to spare. Nothing should be stolen for it.
 func (x *Executor) UnbackedCapacity() int {
-	if s := x.share.Load(); s != nil && !s.spare.Load() {
-		return 1
+	if s := x.share.Load(); s != nil {
+		return int(s.unbacked.Load())
 	}
 	return 0
 }
@@ -158,9 +173,10 @@ func (x *Executor) UnbackedCapacity() int {
 // NoteSupply tells the queue's pool, if any, whether the task table has left a request unfilled, and how
 // many tasks are still on their way. The reservations of an empty queue go to other queues.
 func (x *Executor) NoteSupply(empty bool, coming int) {
-	if s := x.share.Load(); s != nil {
+	// A busy queue reports the same after each task, which is not worth the pool's lock.
+	if s := x.share.Load(); s != nil && (empty || s.empty.Load()) {
 		s.Pool.update(func() {
-			s.empty = empty
+			s.empty.Store(empty)
 			s.trimReservations(coming)
 		})
 	}

@@ -10,8 +10,9 @@ import (
 // SharedPool limits the running handlers of several durable queues. Each handler needs a [slot].
 //
 // A free slot is first reserved for one queue, and only then does that queue ask for a task. If none
-// comes, the queue is empty: the slot goes to the next queue, and a request for one task stays in the
-// task table, so that nothing polls.
+// comes, the queue is empty: the slot goes to the next queue, and a request stays in the task table,
+// so that nothing polls. It is for all the queue's workers, because the table spreads a burst and honours
+// soft affinity only among the requests that it has. In a crowded pool it is for one task.
 //
 // That request also stays while the pool is full, because withdrawing and renewing it would cost two
 // log entries for each empty queue whenever a slot is freed. A task that it brings is handed back if it
@@ -25,6 +26,7 @@ type SharedPool struct {
 	held        int      // slots, including those of handlers whose Handle call has ended
 	resuming    []*slot  // whose handlers have finished waiting, the oldest first
 	scratch     []*Share // for contenders
+	crowded     bool     // it has stalled, and half of its slots have not been spare since
 	lastUpdate  time.Time
 	lastFree    time.Time   // when a slot was last free
 	lastStalled time.Time   // when the pool was last seen stalled
@@ -53,14 +55,21 @@ func (p *SharedPool) update(change func()) {
 	if p.full() && untilStall > 0 && p.stallTimer == nil {
 		p.stallTimer = time.AfterFunc(untilStall, func() { p.update(func() { p.stallTimer = nil }) })
 	}
-	state := poolState{spare: spare, stalled: untilStall <= 0, mayStall: p.full() && now.Sub(p.lastStalled) < stallMemory}
+	// Each change costs a log entry for each empty queue, so the two conditions are far apart.
+	if untilStall <= 0 {
+		p.crowded = true
+	} else if 2*spare >= p.Size {
+		p.crowded = false
+	}
+	state := poolState{spare: spare, crowded: p.crowded, stalled: untilStall <= 0, mayStall: p.full() && now.Sub(p.lastStalled) < stallMemory}
 	for _, s := range p.shares {
 		s.publish(state)
 	}
 }
 
 type poolState struct {
-	spare    bool // a slot is neither held nor reserved
+	spare    int // slots that are neither held nor reserved
+	crowded  bool
 	stalled  bool
 	mayStall bool // the pool is full, and has stalled within stallMemory
 }
@@ -68,8 +77,8 @@ type poolState struct {
 func (p *SharedPool) full() bool { return p.held >= p.Size }
 
 // assign starts the jobs that have arrived for reservations, and gives out the other free slots. It
-// reports whether any is left.
-func (p *SharedPool) assign() (spare bool) {
+// returns how many are left.
+func (p *SharedPool) assign() (spare int) {
 	reserved := 0
 	for _, s := range p.shares {
 		for s.reserved > 0 && !p.full() && s.start() {
@@ -84,14 +93,14 @@ func (p *SharedPool) assign() (spare bool) {
 		}
 		s := p.next()
 		if s == nil {
-			return true
+			return p.Size - p.held - reserved
 		}
 		if !s.start() {
 			s.reserved++
 			reserved++
 		}
 	}
-	return false
+	return 0
 }
 
 // contenders returns the shares of the highest priority that can use another slot. The result is valid
@@ -101,7 +110,7 @@ func (p *SharedPool) contenders() []*Share {
 	all := p.scratch[:0]
 	for _, s := range p.shares {
 		switch {
-		case s.active+s.reserved >= s.workers, s.empty && s.reserved >= s.expected && s.executor.inbox.len() == 0:
+		case s.active+s.reserved >= s.workers, s.empty.Load() && s.reserved >= s.expected && s.executor.inbox.len() == 0:
 		case len(all) == 0, s.Priority == all[0].Priority:
 			all = append(all, s)
 		case s.Priority > all[0].Priority:

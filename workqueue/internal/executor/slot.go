@@ -6,19 +6,31 @@ import (
 	"time"
 )
 
-// slot is the right of one attempt to run in a [SharedPool], whose mutex guards it.
+// slot is the right of one attempt to run in a [SharedPool], whose mutex guards it. It is also the parent
+// of the attempt's context, which saves an allocation.
 type slot struct {
+	context.Context
+
 	share    *Share
 	job      *Job
 	began    time.Time
 	held     bool
 	retired  bool          // it is never held again
 	replaced bool          // its handler hangs, and the queue has an extra worker
+	exceeded bool          // it has been taken beyond the limit
 	waits    int           // that its handler is in
 	resumed  chan struct{} // nil unless it is in SharedPool.resuming; closed when it leaves
 }
 
 type slotKey struct{}
+
+// Value returns t for slotKey.
+func (t *slot) Value(key any) any {
+	if key == (slotKey{}) {
+		return t
+	}
+	return t.Context.Value(key)
+}
 
 // pooledLoop is loop for a worker that needs a slot.
 func (w *worker) pooledLoop() {
@@ -30,8 +42,13 @@ func (w *worker) pooledLoop() {
 			w.executor.watch()
 			break
 		}
-		w.attempt(context.WithValue(w.tie(t.job), slotKey{}, t), t.job)
-		if w.finishSlot(); w.retired() {
+		t.Context = w.tie(t.job)
+		ran := w.attempt(t, t.job)
+		// An attempt ends its slot and tells the source, which is enough while more jobs wait.
+		if !ran || w.executor.inbox.len() == 0 {
+			w.finishSlot()
+		}
+		if w.retired() {
 			break
 		}
 		w.share()
@@ -78,7 +95,7 @@ func (t *slot) end() {
 	s := t.share
 	s.Pool.update(func() {
 		if t.held {
-			s.expectSuccessor(time.Since(t.began))
+			s.expectSuccessor(s.Pool.lastUpdate.Sub(t.began))
 		}
 		t.setHeld(false)
 		t.retired, s.ending = true, true
@@ -123,8 +140,9 @@ func (s *Suspension) Begin(ctx context.Context) {
 	}
 }
 
-// End waits for the next free slot. Once ctx has ended, it takes one beyond the limit, so that the
-// handler can stop. While other goroutines of the handler still wait, it returns without a slot.
+// End waits for the next free slot. It takes one beyond the limit once ctx has ended, so that the
+// handler can stop, and when the wait puts the attempt at risk of its timeout.
+// While other goroutines of the handler still wait, it returns without a slot.
 func (s *Suspension) End(ctx context.Context) {
 	t := s.slot
 	if t == nil {
@@ -133,9 +151,10 @@ func (s *Suspension) End(ctx context.Context) {
 	s.slot = nil
 	p := t.share.Pool
 	var resumed chan struct{}
+	var overdue <-chan time.Time
 	p.update(func() {
 		if t.waits--; t.waits == 0 && !t.retired {
-			resumed = make(chan struct{})
+			resumed, overdue = make(chan struct{}), t.overdue(ctx)
 			t.resumed, p.resuming = resumed, append(p.resuming, t)
 		}
 	})
@@ -144,11 +163,29 @@ func (s *Suspension) End(ctx context.Context) {
 	}
 	select {
 	case <-resumed:
+		return
+	case <-overdue:
 	case <-ctx.Done():
-		p.update(func() {
-			if t.resumed == resumed {
-				t.setHeld(true)
-			}
-		})
 	}
+	p.update(func() {
+		if t.resumed == resumed {
+			t.setHeld(true)
+			t.exceeded = true
+		}
+	})
+}
+
+// overdue returns a channel that fires when a handler must stop waiting for its slot in order not to time out.
+// Nobody knows how much work it has left, so it keeps half of its remaining time. The channel is nil for an
+// attempt without a timeout, and in a pool of one, which programs use as a lock.
+func (t *slot) overdue(ctx context.Context) <-chan time.Time {
+	deadline, limited := ctx.Value(timeoutKey{}).(time.Time)
+	if !limited || t.share.Pool.Size == 1 {
+		return nil
+	}
+	patience := time.Until(deadline) / 2
+	if t.exceeded { // halving at each of many waits would leave nothing
+		patience = 0
+	}
+	return time.After(patience)
 }

@@ -75,5 +75,13 @@ func (t *Timed) Done() <-chan struct{} {
 // Err needs no clock, because the alarm makes the real context at the deadline.
 func (t *Timed) Err() error { return t.err(t.parent) }
 
-// Value returns the parent's values.
-func (t *Timed) Value(key any) any { return t.value(t.parent, key) }
+// timeoutKey has the end of the attempt's timeout, which a handler's own contexts do not change.
+type timeoutKey struct{}
+
+// Value returns the parent's values, and that of timeoutKey.
+func (t *Timed) Value(key any) any {
+	if key == (timeoutKey{}) {
+		return t.deadline
+	}
+	return t.value(t.parent, key)
+}
