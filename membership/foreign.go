@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/transport"
 )
 
 // maxForeign bounds the addresses that are remembered. Seeds may name others again and
@@ -106,6 +108,8 @@ func (f *foreigners) report(addr netip.AddrPort, reason string) {
 type explainer interface {
 	ExplainRefusal(ctx context.Context, addr netip.AddrPort) string
 }
+
+var _ explainer = (*transport.Transport)(nil)
 
 // explain asks the nodes that have refused a dial for the reason, and logs it.
 func (f *foreigners) explain(ctx context.Context, w wire) {

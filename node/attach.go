@@ -5,7 +5,13 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
+	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/conffile"
@@ -14,27 +20,40 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-func init() {
-	attach.Of = func(node any) *attach.Host {
-		if n, ok := node.(*Node); ok && n != nil && n.wire != nil {
-			return &n.host
-		}
-		return nil
-	}
+// hiddenInside is embedded in Node for package inside. It is zero until the node has started.
+type hiddenInside = hidden.Field[internals]
+
+type internals struct {
+	Host      *attach.Host
+	AllQueues func(context.Context, *State) error
 }
+
+// completeWiring fills in what the node's sessions and queues get, once consensus runs.
+func (n *Node) completeWiring(others peers) {
+	w := &n.host.Node
+	w.Hooks, w.Durations = n.hooks, &n.hooks.Warner
+	w.Delays, w.OwnDelay = n.engine, n.wire
+	w.Forwarded = forwarded.NewTable(others, w.ClientOnly)
+}
+
+// The optional interfaces of the node's adapters.
+var (
+	_ lag.Source                            = peers{}
+	_ optional.Seeds                        = roster{}
+	_ optional.Strangers[consensus.Peer]    = roster{}
+	_ optional.StrangerBook[transport.Peer] = (*membership.List)(nil)
+)
 
 // offer fills in what packages api, site and doctor use of a node that has started.
 func (n *Node) offer(cfg Config, env seam.Env) {
 	h := &n.host
-	h.Cluster, h.Transport, h.Hooks, h.Logger = n.cluster, n.wire, n.hooks, cfg.Logger
+	h.Cluster, h.Transport, h.Logger = n.cluster, n.wire, cfg.Logger
 	h.Members, h.Access, h.Unchecked = n.members, n.access, n.unchecked
-	h.Delays = n.engine
-	h.Observer = n.departure.observer
 	h.SessionTTL, h.LeastTTL, h.TaskLabels = cfg.SessionTTL, cfg.Pace.leastTTL(), placed(cfg, n.name)
 	if h.PeerName = cfg.PeerName; h.PeerName == nil {
 		h.PeerName = transport.DefaultPeerName
 	}
-	h.AllQueues = func(ctx context.Context, state any) error { return n.readAllQueues(ctx, state.(*State)) }
+	*hidden.Of(&n.hiddenInside) = internals{Host: h, AllQueues: n.readAllQueues}
 	h.Listen = func(ctx context.Context, w *attach.Network) (*transport.Transport, func() error, error) {
 		c := &Config{
 			Name: w.Name, Cluster: w.Cluster, Listen: w.Listen, Advertise: w.Advertise, Join: w.Join,

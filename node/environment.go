@@ -33,7 +33,7 @@ func (n *Node) stretch(limit time.Duration) time.Duration { return lag.Of(n.engi
 // watchEnvironment starts the checks that apply to this node. addr may be nil.
 func (n *Node) watchEnvironment(cfg *Config, env seam.Env, addr *hostaddr.Watch) {
 	var checkAddr func(context.Context) error
-	if addr != nil && !n.departure.observer {
+	if addr != nil && !n.host.ClientOnly {
 		checkAddr = func(ctx context.Context) error { return addr.Check(ctx, n.hasRemotePeer) }
 	}
 	var checkDir func() error

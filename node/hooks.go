@@ -5,9 +5,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/duration"
-	"github.com/clatter-go/clatter/internal/ingress/forwarded"
-	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 )
 
@@ -15,26 +14,20 @@ import (
 // hooks and metrics.
 type observed struct {
 	*consensus.Client
-	lag.Delays
-	hooks    *hooks.Set
-	forwards *forwarded.Table
-	client   bool
+	wiring *wiring.Node
 }
 
-// ClientOnly lets packages shard and service refuse what needs a member.
-func (o *observed) ClientOnly() bool { return o.client }
+var (
+	_ wiring.Source      = (*observed)(nil)
+	_ optional.Versioned = (*observed)(nil)
+	_ optional.Starter   = (*observed)(nil)
+)
 
-// Forwarded serves [forwarded.TableOf].
-func (o *observed) Forwarded() *forwarded.Table { return o.forwards }
-
-// Hooks makes observed a [hooks.Source].
-func (o *observed) Hooks() *hooks.Set { return o.hooks }
-
-// DurationWarner makes observed a [duration.WarnerSource].
-func (o *observed) DurationWarner() *duration.Warner { return &o.hooks.Warner }
+// Wiring implements [wiring.Source].
+func (o *observed) Wiring() *wiring.Node { return o.wiring }
 
 func (o *observed) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
-	call := o.hooks.Call(ctx, hooks.Op(cmd.Op.Single()))
+	call := o.wiring.Hooks.Call(ctx, hooks.Op(cmd.Op.Single()))
 	res, err := o.Client.Do(ctx, cmd)
 	call.End(err)
 	return res, err
@@ -44,7 +37,7 @@ func (o *observed) Do(ctx context.Context, cmd command.Cmd) (command.Result, err
 func (o *observed) Start(cmd command.Cmd, linger bool) (wait func(context.Context) (command.Result, error)) {
 	answer, op := o.Client.Start(cmd, linger), hooks.Op(cmd.Op)
 	return func(ctx context.Context) (command.Result, error) {
-		call := o.hooks.Call(ctx, op)
+		call := o.wiring.Hooks.Call(ctx, op)
 		res, err := answer(ctx)
 		call.End(err)
 		return res, err
@@ -52,14 +45,14 @@ func (o *observed) Start(cmd command.Cmd, linger bool) (wait func(context.Contex
 }
 
 func (o *observed) Query(ctx context.Context, q *command.Query) (command.Result, error) {
-	call := o.hooks.Call(ctx, hooks.Read)
+	call := o.wiring.Hooks.Call(ctx, hooks.Read)
 	res, err := o.Client.Query(ctx, q)
 	call.End(err)
 	return res, err
 }
 
 func (o *observed) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
-	call := o.hooks.Call(ctx, hooks.StaleRead)
+	call := o.wiring.Hooks.Call(ctx, hooks.StaleRead)
 	res, err := o.Client.QueryStale(ctx, q, s)
 	call.End(err)
 	return res, err

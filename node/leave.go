@@ -21,7 +21,6 @@ type departure struct {
 	log      *slog.Logger
 	election time.Duration // outlasts a change of leader
 	timeout  time.Duration // Config.LeaveTimeout
-	observer bool          // Config.ClientOnly: the node has nothing to tell the leader
 
 	closeBegan func() time.Time // the time of its first call
 
@@ -32,7 +31,7 @@ type departure struct {
 
 func (d *departure) init(cfg Config) {
 	d.log, d.election, d.timeout, d.done = cfg.Logger, cfg.Pace.leastTTL(), cfg.LeaveTimeout, make(chan struct{})
-	d.observer, d.closeBegan = cfg.ClientOnly, sync.OnceValue(time.Now)
+	d.closeBegan = sync.OnceValue(time.Now)
 }
 
 // Closing gets so long, although the context of Leave has ended.
@@ -148,7 +147,7 @@ func (n *Node) closeWithin(ctx context.Context) error {
 // handOver gives away the node's tasks, holds and vote. ctx bounds the waits for the cluster.
 func (n *Node) handOver(ctx context.Context, plan *leaveplan.Plan, permanent bool) error {
 	// The node can serve its handlers as a client, so the vote starts to move at once.
-	if !n.departure.observer {
+	if !n.host.ClientOnly {
 		n.engine.BeginLeave(permanent)
 	}
 	release, cancel := context.WithCancelCause(ctx)
@@ -166,7 +165,7 @@ func (n *Node) handOver(ctx context.Context, plan *leaveplan.Plan, permanent boo
 	parts.Wait()
 	n.host.Leave(release)
 	var voteErr error
-	if !n.departure.observer {
+	if !n.host.ClientOnly {
 		voteErr = leaveStep("hand over the vote and the Raft leadership", n.engine.Leave(ctx))
 	}
 	if !errors.Is(context.Cause(ctx), errQuorumGone) {
@@ -291,7 +290,7 @@ func (n *Node) Decommission(ctx context.Context) error {
 	if n.isClosed() {
 		return fmt.Errorf("decommission node %s: %w: call Admin.Remove on another node", n.name, consensus.ErrClosed)
 	}
-	if n.departure.observer {
+	if n.host.ClientOnly {
 		return n.Leave(ctx)
 	}
 	n.engine.BeginLeave(true) // also if a Leave is under way

@@ -30,7 +30,7 @@ func (n *Node) answerAuditCalls(log *slog.Logger) {
 func (n *Node) audit(ctx context.Context, act audit.Act, name string) {
 	status := n.engine.Status()
 	loggers := []string{status.Leader}
-	if n.departure.observer { // a client may keep no log, so any voter is better
+	if n.host.ClientOnly { // a client may keep no log, so any voter is better
 		ctx, loggers = context.WithoutCancel(ctx), append(loggers, status.Voters...)
 	}
 	for _, to := range loggers {

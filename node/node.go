@@ -24,7 +24,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
@@ -48,6 +47,8 @@ import (
 
 // Node is one member of a cluster, or with [Config].ClientOnly a client of one.
 type Node struct {
+	hiddenInside
+
 	name    string
 	cluster string
 	dirLock io.Closer // of the data directory
@@ -129,6 +130,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.Lock, secrets: secrets, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
+	n.host.ClientOnly = cfg.ClientOnly
 	cfg.Logger = slog.New(selfcheck.DelayHandler{Handler: cfg.Logger.Handler(), Engine: &n.started})
 	record := n.metrics
 	if env.NoMetrics {
@@ -175,7 +177,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		return err
 	}
 	wire := transport.Config{Name: id.Name, Boot: id.Boot, Gate: gate, Enforces: enforces}
-	hidden.Of(&wire).Client = cfg.ClientOnly
+	hidden.Of(&wire).Client = n.host.ClientOnly
 	var advertised hostaddr.Choice
 	if n.wire, n.closeWire, err = cfg.openTransport(ctx, env, wire, n.secrets, &n.host.Files, &advertised, false); err != nil {
 		return err
@@ -208,8 +210,8 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
 	others := peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}
-	n.host.Forwarded = forwarded.NewTable(others, cfg.ClientOnly)
-	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.engine, n.hooks, n.host.Forwarded, cfg.ClientOnly}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
+	n.completeWiring(others)
+	n.sessions = session.NewKeeper(&observed{n.engine.Client(), &n.host.Node}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.Again {
 		n.succeed(cfg.Logger)
 	}
@@ -217,7 +219,6 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 		Ledger: ledger.Ledger{Keeper: n.sessions}, Peers: others, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
 		LeastLease: cfg.Pace.leastTTL(),
 	}
-	hidden.Of(&queues).ClientOnly = cfg.ClientOnly
 	n.queues = workqueue.NewEngine(queues)
 	n.offer(cfg, env)
 	n.host.ClusterVersion = n.clusterVersion

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/transport/internal/seal"
 )
 
@@ -194,3 +195,5 @@ func (c *gossipConn) RemoteAddr() net.Addr { return c.link.conn.RemoteAddr() }
 
 // Peer is the start of the node that the stream leads to.
 func (c *gossipConn) Peer() Peer { return c.link.peer }
+
+var _ optional.PeerConn[Peer] = (*gossipConn)(nil)

@@ -1,6 +1,10 @@
 package transport
 
-import "github.com/quic-go/quic-go"
+import (
+	"github.com/quic-go/quic-go"
+
+	"github.com/clatter-go/clatter/internal/seam/optional"
+)
 
 // strangerBook is an AddressBook that also knows strangers: nodes with this node's cluster name
 // and secret that belong to another cluster. Two such clusters often have the same node names.
@@ -10,7 +14,7 @@ import "github.com/quic-go/quic-go"
 // A stranger with any other name may connect, since gossip is how both sides learn of the conflict.
 type strangerBook interface {
 	AddressBook
-	IsStranger(Peer) bool
+	optional.StrangerBook[Peer]
 }
 
 func (t *Transport) isStranger(p Peer) bool {

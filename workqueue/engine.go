@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/suspend"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
@@ -33,23 +34,14 @@ type EngineConfig struct {
 	// SubmitOnly is for the ledger of another site: it refuses workers and volatile queues.
 	SubmitOnly bool
 
-	hiddenRole `yaml:"-"`
-	clock      func() time.Duration // of loans: time since any moment; default package time's and that of suspends
-}
-
-// hiddenRole is the part of an EngineConfig that only this module sets.
-type hiddenRole = hidden.Field[role]
-
-type role struct {
-	// ClientOnly refuses workers and volatile queues, for a node that is not a member.
-	ClientOnly bool
+	clock func() time.Duration // of loans: time since any moment; default package time's and that of suspends
 }
 
 // Engine runs the queues of one node.
 //
 // Deprecated: This is internal wiring. Pass a node.Node to [Open].
 type Engine struct {
-	hiddenPools
+	hiddenInternals
 
 	env       *executor.Env
 	durables  *durable.Engine
@@ -95,9 +87,9 @@ func NewEngine(cfg EngineConfig) *Engine {
 	}
 	e := &Engine{
 		env:        executor.NewEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
-		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clientOnly: hidden.Of(&cfg.hiddenRole).ClientOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
+		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clientOnly: wiring.Of(cfg.Ledger).ClientOnly, queues: map[string]*openQueue{}, configs: map[string]Config{},
 	}
-	hidden.Of(&e.hiddenPools).engine = e
+	hidden.Of(&e.hiddenInternals).engine = e
 	e.durables = durable.NewEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().Settings)
 	e.durables.Remote = cfg.SubmitOnly
 	e.volatiles = volatile.NewEngine(e.env, e.warnOfOtherMode)

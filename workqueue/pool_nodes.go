@@ -17,14 +17,14 @@ import (
 // poolNodesWait is short, because a member that has just failed delays the caller by this much.
 const poolNodesWait = 250 * time.Millisecond
 
-// hiddenPools is embedded in Engine for sagas and this module's tools.
-type hiddenPools = hidden.Field[poolFinder]
+// hiddenInternals is embedded in Engine for sagas, outboxes and this module's tools.
+type hiddenInternals = hidden.Field[internals]
 
-type poolFinder struct{ engine *Engine }
+type internals struct{ engine *Engine }
 
 // PoolNodes returns the sorted names of the members that handle a queue with a [Pool]. It asks every
 // member, and leaves out those that do not answer promptly.
-func (f *poolFinder) PoolNodes(ctx context.Context, queue string) (nodes []string) {
+func (f *internals) PoolNodes(ctx context.Context, queue string) (nodes []string) {
 	for _, row := range f.engine.askMembers(ctx, queue, poolNodesWait) {
 		if slices.ContainsFunc(row.By, row.marksPool) {
 			nodes = append(nodes, row.From)
@@ -54,7 +54,7 @@ func (s Steals) marksPool(n NodeLoad) bool { return n.Node == s.From }
 // list is [durable.Queue.List], except that a task which waits for a pool has the reason WaitBusy.
 func (q *Queue[T]) list(ctx context.Context, d *durable.Queue, f Filter, each func(TaskInfo) bool) error {
 	pooled := sync.OnceValue(func() bool {
-		return q.executor.Pooled() || len(hidden.Of(&q.engine.hiddenPools).PoolNodes(ctx, q.name)) > 0
+		return q.executor.Pooled() || len(hidden.Of(&q.engine.hiddenInternals).PoolNodes(ctx, q.name)) > 0
 	})
 	return d.List(ctx, f, func(t *command.TaskInfo) bool {
 		if w := &t.Details.Wait; w.Reason == command.WaitNoWorker && pooled() {

@@ -30,6 +30,8 @@ type Host interface{ Queues() *Engine }
 // bytes are not read as lists of other integers, nor those as bytes. A task that a node cannot
 // decode keeps its attempts and waits for a node that can.
 type Queue[T any] struct {
+	hiddenOptions
+
 	name     string
 	cfg      Config
 	engine   *Engine

@@ -4,18 +4,25 @@ import (
 	"context"
 
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/stored"
 )
 
-func init() {
-	stored.Divert = func(save stored.Save) any { return TaskOption(func(s *spec) { s.save = save }) }
-	stored.EngineOf = func(engine any) stored.Engine {
-		e := engine.(*Engine)
-		return stored.Engine{Node: e.env.Self, Ctx: e.env.Ctx, Go: e.env.Go, Submit: e.durables.SubmitStored}
-	}
+// Stored returns what an outbox needs of the engine.
+func (f *internals) Stored() stored.Engine {
+	e := f.engine
+	return stored.Engine{Node: e.env.Self, Ctx: e.env.Ctx, Go: e.env.Go, Submit: e.durables.SubmitStored}
 }
+
+// hiddenOptions is embedded in Queue for outboxes.
+type hiddenOptions = hidden.Field[internalOptions]
+
+type internalOptions struct{}
+
+// Divert returns an option with which Submit calls save and sends nothing.
+func (internalOptions) Divert(save stored.Save) TaskOption { return func(s *spec) { s.save = save } }
 
 // store gives a checked task to an outbox. It must work without a quorum, so unlike
 // Executor.BeginSubmit it does not ask for the cluster version.

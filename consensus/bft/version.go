@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -26,3 +27,5 @@ func (e notOfferedError) Error() string {
 }
 
 func (e notOfferedError) Unwrap() error { return e.VersionError }
+
+var _ optional.Versioned = (*cluster)(nil)

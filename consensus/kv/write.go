@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 // PutOption is an option of Put, Delete, Append and of their forms in a Tx. One that means
@@ -92,7 +93,7 @@ func (w *write) lifetime(option string, d time.Duration, realTime bool) {
 	} else if err := duration.Computed(d); err != nil {
 		w.refuse(consensus.ErrInvalid, "%s %v", option, err)
 	} else if duration.Doubtful(d) && w.keeper != nil {
-		duration.WarnerOf(w.keeper.Cluster).WarnIfShort("kv."+option, d)
+		wiring.Of(w.keeper.Cluster).Durations.WarnIfShort("kv."+option, d)
 	}
 }
 

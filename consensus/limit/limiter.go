@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 // Limiter gives out the tokens of one limit, which the cluster knows by its name.
@@ -267,6 +267,6 @@ func (l *Limiter) Set(ctx context.Context, to Limit) error {
 // warnIfShort logs a Per that may lack its unit.
 func warnIfShort(k *session.Keeper, l Limit) {
 	if k != nil {
-		duration.WarnerOf(k.Cluster).WarnIfShort("Limit.Per", l.Per)
+		wiring.Of(k.Cluster).Durations.WarnIfShort("Limit.Per", l.Per)
 	}
 }

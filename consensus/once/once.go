@@ -44,6 +44,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -150,7 +151,7 @@ func Do[T any](ctx context.Context, c Client, key string, fn func(context.Contex
 	}
 	k := call[T]{key: key, fn: fn, options: o, store: c.KV(Prefix)}
 	if duration.Doubtful(o.retain) && k.store != nil && kv.KeeperOf(k.store) != nil {
-		duration.WarnerOf(kv.KeeperOf(k.store).Cluster).WarnIfShort("once.Retain", o.retain)
+		wiring.Of(kv.KeeperOf(k.store).Cluster).Durations.WarnIfShort("once.Retain", o.retain)
 	}
 	if err = k.known(ctx); !k.replayed && err == nil {
 		err = k.inTurn(ctx, c.Mutex(Prefix+key))

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/ingress/forwarded"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 var errTransferred = fmt.Errorf("%w on this node, which has passed the key to the shard's owner", errIncomplete)
@@ -39,14 +40,14 @@ func newTransfer(c Client, r *http.Request, key string, opts []Option) *transfer
 // claim makes the node that has forwarded the request, if there is one, release the key.
 func (t *transfer) claim() {
 	if t.keeper != nil {
-		forwarded.TableOf(t.keeper.Cluster).Claim(t.request, forwarded.Once, t.name) // if it fails, the lock decides
+		wiring.Of(t.keeper.Cluster).Forwarded.IfEnabled().Claim(t.request, forwarded.Once, t.name) // if it fails, the lock decides
 	}
 }
 
 // offer returns the context for the wrapped handler. It ends with held, the context of the lock, unless
 // the lock was released for a transfer. Then it ends with the request, or when this node leaves.
 func (t *transfer) offer(held context.Context) (_ context.Context, stop func()) {
-	if t.keeper == nil || forwarded.TableOf(t.keeper.Cluster) == nil {
+	if t.keeper == nil || wiring.Of(t.keeper.Cluster).Forwarded.IfEnabled() == nil {
 		return held, func() {}
 	}
 	c := &transferContext{transfer: t, held: held, values: context.WithoutCancel(held)}

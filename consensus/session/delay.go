@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 //
 // Deprecated: This is internal wiring. Use the SchedulingDelay in the node.Admin.Report of each node.
 func (k *Keeper) LongestDelay() (voter string, delay time.Duration) {
-	if s, ok := k.Cluster.(lag.Delays); ok {
+	if s := wiring.Of(k.Cluster).Delays; s != nil {
 		return s.LongestDelay()
 	}
 	return "", 0

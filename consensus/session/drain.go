@@ -11,23 +11,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 )
-
-// leaver is a Holder that can be stopped and released while its session goes on.
-type leaver interface {
-	// Stop tells the holder to stop. The cluster keeps the hold.
-	Stop()
-	// StopWhenIdle is Stop, but spares the functions under Do that depend on the hold.
-	StopWhenIdle()
-	// InHandler reports whether a task handler that has not returned took the hold.
-	InHandler() bool
-	// InUse reports whether a function or handler that has not returned runs under the hold, or took it.
-	InUse() bool
-	// Abandon releases the hold in the background, if it was stopped and is not in use.
-	Abandon()
-	// Election returns the name of the election, or "" if the hold is not a leadership.
-	Election() string
-}
 
 // drain is the state of [Keeper.Drain]. Keeper.mu guards the fields that change.
 type drain struct {
@@ -97,7 +82,7 @@ type drainer struct {
 func (d *drainer) awaitRunning(ctx context.Context) {
 	told := d.nextRound()
 	// A handler learns from its own ctx when to stop, and may need its locks until it returns.
-	d.stop(slices.DeleteFunc(d.leavers(), leaver.InHandler))
+	d.stop(slices.DeleteFunc(d.leavers(), optional.Leaver.InHandler))
 	for (len(told) > 0 || d.Handlers != nil) && ctx.Err() == nil {
 		var next <-chan struct{}
 		if len(told) > 0 {
@@ -109,7 +94,7 @@ func (d *drainer) awaitRunning(ctx context.Context) {
 		case <-d.Handlers:
 			d.Handlers = nil
 		case <-d.GraceOver:
-			d.stop(slices.DeleteFunc(d.leavers(), leaver.InHandler))
+			d.stop(slices.DeleteFunc(d.leavers(), optional.Leaver.InHandler))
 		case <-d.Overdue:
 			d.Overdue = nil
 			for _, h := range d.leavers() {
@@ -187,7 +172,7 @@ func (d *drainer) nextRound() (told []<-chan struct{}) {
 
 // stop stops holders. They are listed beforehand, because what a stopped function acquires in order
 // to clean up must not be stopped with it.
-func (d *drainer) stop(holders []leaver) {
+func (d *drainer) stop(holders []optional.Leaver) {
 	select {
 	case <-d.GraceOver:
 		d.GraceOver = nil
@@ -202,25 +187,25 @@ func (d *drainer) stop(holders []leaver) {
 	}
 }
 
-func (d *drainer) leavers() (all []leaver) {
+func (d *drainer) leavers() (all []optional.Leaver) {
 	for _, k := range d.keepers() {
 		all = append(all, k.leavers()...)
 	}
 	return all
 }
 
-func (k *Keeper) leavers() (all []leaver) {
+func (k *Keeper) leavers() (all []optional.Leaver) {
 	for _, s := range k.all() {
 		all = append(all, s.leavers()...)
 	}
 	return all
 }
 
-func (s *Session) leavers() (all []leaver) {
+func (s *Session) leavers() (all []optional.Leaver) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for h := range maps.Values(s.holds) {
-		if l, ok := h.(leaver); ok {
+		if l, ok := h.(optional.Leaver); ok {
 			all = append(all, l)
 		}
 	}
@@ -258,7 +243,7 @@ func (k *Keeper) Release(ctx context.Context, final bool) error {
 	var wg sync.WaitGroup
 	for i, s := range all {
 		holds := s.leavers()
-		if k.idle(s.id) == nil && !slices.ContainsFunc(holds, leaver.InUse) {
+		if k.idle(s.id) == nil && !slices.ContainsFunc(holds, optional.Leaver.InUse) {
 			s.end(consensus.ErrClosed)
 			wg.Go(func() { errs[i] = s.leave(ctx) })
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 // Option is an option of a session that a program opens or resumes.
@@ -46,7 +47,7 @@ func (k *Keeper) apply(opts []Option) (o options, err error) {
 	case duration.Setting(h.every) != nil:
 		err = fmt.Errorf("%w: the interval of WithHealth %w", consensus.ErrInvalid, duration.Setting(h.every))
 	default:
-		duration.WarnerOf(k.Cluster).WarnIfShort("WithHealth", h.every)
+		wiring.Of(k.Cluster).Durations.WarnIfShort("WithHealth", h.every)
 	}
 	return o, err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 )
 
 // LockCache has the locks that callers have unlocked and that the cluster still assigns to this node.
@@ -75,14 +76,9 @@ func (s *Session) recall(seq uint64) {
 		w.recalled = true
 	}
 	s.mu.Unlock()
-	if r, ok := h.(interface{ Recall() }); ok {
+	if r, ok := h.(optional.Recaller); ok {
 		r.Recall()
 	}
-}
-
-// starter is a Cluster that can queue a command without waiting, as [consensus.Client] does.
-type starter interface {
-	Start(cmd command.Cmd, linger bool) func(context.Context) (command.Result, error)
 }
 
 // StartGiveBack is [Session.GiveBack] in the two steps of [consensus.Client.Start]. wait must be
@@ -90,7 +86,7 @@ type starter interface {
 //
 // Deprecated: This is internal wiring. Use the options lock.Retain and lock.AsyncUnlock.
 func (s *Session) StartGiveBack(op command.Op, body command.Message, linger bool) (wait func(context.Context) (command.Result, error)) {
-	c, ok := s.keeper.Cluster.(starter)
+	c, ok := s.keeper.Cluster.(optional.Starter)
 	if !ok {
 		return func(ctx context.Context) (command.Result, error) { return s.GiveBack(ctx, op, body) }
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -14,9 +15,7 @@ import (
 // Deprecated: This is internal wiring. Use the ClusterVersion of node.Node.Status, or test a call's error for
 // [consensus.ErrVersion].
 func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
-	if c, ok := k.Cluster.(interface {
-		RequireVersion(context.Context, int) error
-	}); ok {
+	if c, ok := k.Cluster.(optional.Versioned); ok {
 		return c.RequireVersion(ctx, need)
 	}
 	res, err := k.Query(ctx, &command.Query{Kind: command.QueryVersion})

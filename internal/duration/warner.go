@@ -14,19 +14,6 @@ type Warner struct {
 	logged sync.Map // by setting
 }
 
-// WarnerSource is implemented by the adapters through which a node hands its cluster to other packages.
-type WarnerSource interface{ DurationWarner() *Warner }
-
-var fallback Warner
-
-// WarnerOf returns the Warner of a [WarnerSource], and for anything else one with the default logger.
-func WarnerOf(cluster any) *Warner {
-	if s, ok := cluster.(WarnerSource); ok {
-		return s.DurationWarner()
-	}
-	return &fallback
-}
-
 // WarnIfShort logs d if it is [Doubtful]. setting must be a constant.
 func (w *Warner) WarnIfShort(setting string, d time.Duration) {
 	if !Doubtful(d) {

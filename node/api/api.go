@@ -30,6 +30,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/conffile"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -98,7 +99,7 @@ type Handler struct {
 
 // New returns the API of a running node. It makes no network call.
 func New(n *node.Node, cfg Config) (*Handler, error) {
-	host := attach.Of(n)
+	host := inside.Host(n)
 	switch {
 	case host == nil:
 		return nil, invalid("the API needs a node that was started")

@@ -20,7 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -100,7 +100,7 @@ func TestEachCallerIsHeldToThePolicy(t *testing.T) {
 		held := c.ok("Lock", `{%s"name":"a"}`, in).get("hold")
 		watch, waiter := c.start("Watch", `{"prefix":"r"}`), c.start("Lock", `{%s"name":"a"}`, in)
 		revoked.Store(true)
-		attach.Of(n).Access.Notify()
+		inside.Host(n).Access.Notify()
 		require.Contains(t, (<-watch).Body.String(), `"reason":"denied"`)
 		require.Equal(t, "denied", (<-waiter).reason())
 		c.ok("Unlock", `{"hold":%q}`, held)
@@ -172,7 +172,7 @@ func TestATokenFileIsReloadedUnlessItIsInvalid(t *testing.T) {
 			_, err := api.New(n, api.Config{TokenFile: path})
 			require.ErrorContains(t, err, path)
 			require.NotContains(t, err.Error(), token)
-			require.Contains(t, attach.Of(n).Files.Problems(), "tokens")
+			require.Contains(t, inside.Host(n).Files.Problems(), "tokens")
 			c.session()
 		}
 		write("# nobody")

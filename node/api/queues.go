@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -22,7 +22,6 @@ func (e engine) Queues() *workqueue.Engine { return e.Engine }
 
 func (h *Handler) newEngine(l workqueue.Ledger) engine {
 	cfg := workqueue.EngineConfig{Ledger: l, Peers: ledger.NoPeers(h.name), Labels: h.host.TaskLabels, Logger: h.log}
-	hidden.Of(&cfg).ClientOnly = h.host.Observer
 	return engine{workqueue.NewEngine(cfg)}
 }
 
@@ -89,6 +88,8 @@ func (l workerLedger) Open(context.Context, time.Duration) (workqueue.Claimer, e
 	}
 	return sharedClaimer{ledger.ClaimerOf(l.session.cluster)}, nil
 }
+
+var _ optional.RemoteWorkers = workerLedger{}
 
 // RemoteWorkers tells the engine that its workers declare no settings, and do not see a context end.
 func (workerLedger) RemoteWorkers() {}

@@ -33,8 +33,8 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
-	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/certfile"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/servicefile"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -134,7 +134,7 @@ func (s *scraped) limitDeadTasks(limits ...int64) {
 // useCertificate gives the client a certificate that is a year old and has so much time left.
 func (s *scraped) useCertificate(left time.Duration) {
 	leaf := &x509.Certificate{NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().Add(left)}
-	config, host := &tls.Config{Certificates: []tls.Certificate{{Leaf: leaf}}}, attach.Of(s.client)
+	config, host := &tls.Config{Certificates: []tls.Certificate{{Leaf: leaf}}}, inside.Host(s.client)
 	s.t.Cleanup(certfile.Watch(&host.Files, "certificate", host.Logger, func() *tls.Config { return config }))
 }
 

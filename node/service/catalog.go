@@ -35,11 +35,11 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/membership"
-	"github.com/clatter-go/clatter/node/internal/attach"
 )
 
 // Prefix begins the key of every instance. The rest is <service>/<node>/<address>.
@@ -120,10 +120,10 @@ func Open(h Host, cfg Config) *Catalog {
 		c.cancel(invalid("Config.TTL is %v: use 0 for the default, or a positive duration", cfg.TTL))
 	default:
 		c.keys = h.KV(Prefix)
-		if inside := attach.Of; inside != nil && inside(h) != nil {
-			c.node = inside(h).Transport
+		if keeper := kv.KeeperOf(c.keys); keeper != nil {
+			c.node = wiring.Of(keeper.Cluster).OwnDelay
 		}
-		c.gossip.relayed, _ = h.(relayedGossip)
+		c.gossip.relayed, _ = h.(optional.RelayedGossip)
 		for m := range h.Members() {
 			if c.gossip.set(m); m.Name == h.Name() {
 				c.self = m
@@ -131,7 +131,7 @@ func Open(h Host, cfg Config) *Catalog {
 		}
 		detach := func() {}
 		if keeper := kv.KeeperOf(c.keys); keeper != nil {
-			detach = hooks.Of(keeper.Cluster).Metrics.Attach(c.metrics)
+			detach = wiring.Of(keeper.Cluster).Hooks.Metrics.Attach(c.metrics)
 		}
 		leave := c.joinSiblings()
 		c.tasks.Go(func() { defer detach(); defer leave(); c.followGossip() })

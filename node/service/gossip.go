@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -15,17 +16,11 @@ const forgetAfter = 24 * time.Hour
 
 // gossip is this node's view of the members.
 type gossip struct {
-	relayed relayedGossip // nil in the own cluster
+	relayed optional.RelayedGossip // nil in the own cluster
 
 	mu      sync.Mutex
 	members map[string]memberState
 	swept   time.Time
-}
-
-// relayedGossip is a Host in another site. It lists no members, and yields a Synced event when the
-// answers of NodeDown change.
-type relayedGossip interface {
-	NodeDown(name string, boot uint64) bool
 }
 
 type memberState struct {

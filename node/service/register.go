@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -57,11 +58,7 @@ func (c *Catalog) Register(ctx context.Context, in Instance, checks ...Check) (*
 // onClient reports whether the node is no member, so that nobody would notice its failure.
 func (c *Catalog) onClient() bool {
 	keeper := kv.KeeperOf(c.keys)
-	if keeper == nil {
-		return false
-	}
-	node, ok := keeper.Cluster.(interface{ ClientOnly() bool })
-	return ok && node.ClientOnly()
+	return keeper != nil && wiring.Of(keeper.Cluster).ClientOnly
 }
 
 func (c *Catalog) register(ctx context.Context, in Instance, checks []Check, replaces *Registration) (*Registration, error) {

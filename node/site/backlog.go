@@ -114,7 +114,7 @@ func (c *client) renewer() *client {
 		}
 		if c.aside == nil {
 			c.aside = newClient(c.site, c.dir)
-			c.aside.hooks = c.hooks
+			c.aside.wiring.Hooks = c.wiring.Hooks
 			c.aside.genesis.Store(c.Genesis())
 			context.AfterFunc(c.ctx, func() { c.aside.stop(context.Cause(c.ctx)) })
 		}

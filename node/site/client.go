@@ -11,10 +11,10 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -28,9 +28,9 @@ const (
 // client is a session.Cluster whose calls another site decides. It keeps one stream, and sends every
 // unanswered call again on the next one.
 type client struct {
-	site  string
-	dir   *directory
-	hooks *hooks.Set
+	site   string
+	dir    *directory
+	wiring wiring.Node
 
 	ctx     context.Context // its cause is the error of every call from then on
 	stop    context.CancelCauseFunc
@@ -77,18 +77,18 @@ func newClient(site string, dir *directory) *client {
 		relinked: make(chan struct{}), why: errors.New("the connection is being made"),
 	}
 	c.ctx, c.stop = context.WithCancelCause(dir.ctx)
-	c.hooks = dir.host.Hooks.At(site, func() int { return int(c.version.Load()) })
+	atSite := dir.host.Hooks.At(site, func() int { return int(c.version.Load()) })
+	c.wiring = wiring.Node{Hooks: atSite, Durations: &atSite.Warner, Forwarded: dir.host.Forwarded, Delays: c}
 	return c
 }
 
-// Hooks makes client a hooks.Source.
-func (c *client) Hooks() *hooks.Set { return c.hooks }
+var (
+	_ wiring.Source      = (*client)(nil)
+	_ optional.Versioned = (*client)(nil)
+)
 
-// DurationWarner makes client a [duration.WarnerSource].
-func (c *client) DurationWarner() *duration.Warner { return &c.hooks.Warner }
-
-// Forwarded serves [forwarded.TableOf].
-func (c *client) Forwarded() *forwarded.Table { return c.dir.host.Forwarded }
+// Wiring implements [wiring.Source].
+func (c *client) Wiring() *wiring.Node { return &c.wiring }
 
 func (c *client) Genesis() uint64 { return c.genesis.Load() }
 
@@ -129,7 +129,7 @@ func (c *client) QueryStale(ctx context.Context, q *command.Query, s consensus.S
 }
 
 func (c *client) observe(ctx context.Context, op hooks.Op, k *call) (command.Result, error) {
-	observed := c.hooks.Call(ctx, op)
+	observed := c.wiring.Hooks.Call(ctx, op)
 	res, err := c.send(ctx, k)
 	observed.End(err)
 	return res, err

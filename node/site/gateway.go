@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -67,11 +68,11 @@ func gatewayOf(n *node.Node) *gateway {
 // cluster's voters have a policy. When the node is closed, the error is [consensus.ErrClosed], and with
 // node.Config.ClientOnly it is [consensus.ErrInvalid].
 func Serve(ctx context.Context, n *node.Node, cfg Config) error {
-	host := attach.Of(n)
+	host := inside.Host(n)
 	if host == nil {
 		return fmt.Errorf("serve as a gateway: %w", invalid("the node is nil or was not started"))
 	}
-	if host.Observer {
+	if host.ClientOnly {
 		return fmt.Errorf("serve as a gateway on node %s: %w", n.Name(), invalid("the node is ClientOnly, and only members are gateways: use NonVoter for one that must not vote"))
 	}
 	err := cfg.normalize(n.Name(), host.Cluster)

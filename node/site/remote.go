@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/service"
@@ -66,7 +67,7 @@ func closedRemote(name string, dir *directory) *Remote {
 func (r *Remote) close() {
 	_ = r.Services().Close() // it has no registrations
 	_ = r.queues.Close()     // it never fails
-	r.client.hooks.Close()
+	r.client.wiring.Hooks.Close()
 }
 
 // Name returns the name of the site.
@@ -165,3 +166,5 @@ func (h catalogHost) Events(ctx context.Context) iter.Seq2[membership.Event, err
 func (h catalogHost) NodeDown(name string, boot uint64) bool {
 	return h.client.dir.view.Load().seen[h.Name()].live.excludes(name, boot)
 }
+
+var _ optional.RelayedGossip = catalogHost{}

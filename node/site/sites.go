@@ -14,10 +14,11 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/service"
 )
 
@@ -58,12 +59,12 @@ type Info struct {
 func Open(n *node.Node) *Sites {
 	s := &Sites{remotes: map[string]*Remote{}}
 	d := &s.dir
-	d.node, d.host, d.spawn, d.polled = n, attach.Of(n), s.spawn, map[string]error{}
+	d.node, d.host, d.spawn, d.polled = n, inside.Host(n), s.spawn, map[string]error{}
 	d.ctx, s.stop = context.WithCancelCause(context.Background())
 	d.view.Store(&view{problem: errNoCatalog, replaced: make(chan struct{})})
 	s.part = attach.Part{Keepers: s.keepers, Leave: func(ctx context.Context) { _ = s.leave(ctx) }, Close: s.close} // what is not given back expires
 	if d.host == nil {
-		d.node, d.host = nil, &attach.Host{Hooks: hooks.Of(nil), Logger: slog.Default()}
+		d.node, d.host = nil, &attach.Host{Node: *wiring.Of(nil), Logger: slog.Default()}
 		s.stop(invalid("the sites were opened with a node that is nil or was not started"))
 	} else if !d.host.Add(&s.part) {
 		s.stop(consensus.ErrClosed)

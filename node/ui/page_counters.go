@@ -8,7 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -51,7 +51,7 @@ func (d *dashboard) addToCounter(ctx context.Context, a arguments) (string, erro
 		_, err = d.node.Counter(a.Name).Add(ctx, delta)
 	}
 	if err == nil {
-		attach.Audit(ctx, d.node, audit.ChangeCounter, a.Name)
+		inside.Audit(ctx, d.node, audit.ChangeCounter, a.Name)
 	}
 	return "Added to counter " + display.Text(a.Name), err
 }
@@ -62,7 +62,7 @@ func (d *dashboard) setCounter(ctx context.Context, a arguments) (string, error)
 		_, err = inspect.SetCounter(ctx, d.node.Counter(a.Name), a.Name, value)
 	}
 	if err == nil {
-		attach.Audit(ctx, d.node, audit.ChangeCounter, a.Name)
+		inside.Audit(ctx, d.node, audit.ChangeCounter, a.Name)
 	}
 	return "Set counter " + display.Text(a.Name), err
 }

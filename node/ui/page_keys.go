@@ -13,7 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 )
 
 const maxValueBytes = 64 << 10
@@ -133,7 +133,7 @@ func (d *dashboard) deleteKey(ctx context.Context, a arguments) (string, error) 
 		return "", fmt.Errorf("%w: %s is not a revision", consensus.ErrInvalid, display.Quote(a.Rev))
 	}
 	if _, err = d.node.KV("").Delete(ctx, key, kv.IfRev(kv.Rev(rev))); err == nil {
-		attach.Audit(ctx, d.node, audit.DeleteKey, key)
+		inside.Audit(ctx, d.node, audit.DeleteKey, key)
 	}
 	return "Deleted key " + display.Text(request{}.shown(key)), err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -245,7 +245,7 @@ func (d *dashboard) removeSchedule(ctx context.Context, a arguments) (string, er
 func (d *dashboard) closeGroup(ctx context.Context, a arguments) (string, error) {
 	err := d.queues.CloseGroup(ctx, a.Name, a.ID)
 	if err == nil {
-		attach.Audit(ctx, d.node, audit.CloseGroup, a.Name+"/"+a.ID)
+		inside.Audit(ctx, d.node, audit.CloseGroup, a.Name+"/"+a.ID)
 	}
 	return fmt.Sprintf("Closed group %s of queue %s", a.ID, a.Name), err
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 )
 
 // queryTimeout is how long a page waits for a current answer before it takes an old one.
 const queryTimeout = 2 * time.Second
 
 // stretch adds an allowance for scheduling delay to a timeout, so that a busy cluster does not look unavailable.
-func stretch(n *node.Node, limit time.Duration) time.Duration { return attach.Of(n).Stretch(limit) }
+func stretch(n *node.Node, limit time.Duration) time.Duration { return inside.Host(n).Stretch(limit) }
 
 // ask makes a linearizable read. Without a quorum it reads whatever replica is in reach, and
 // reports that the result is stale.

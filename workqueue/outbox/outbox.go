@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
@@ -94,7 +95,7 @@ func (o *Outbox) open(ctx context.Context, h Host, db *sql.DB) (err error) {
 		checkDuration("Poll", o.cfg.Poll), checkDuration("Keep", o.cfg.Keep)); err != nil {
 		return err
 	}
-	o.host, o.keys, o.engine = h, h.KV(""), stored.EngineOf(h.Queues())
+	o.host, o.keys, o.engine = h, h.KV(""), hidden.Of(h.Queues()).Stored()
 	o.log = kv.KeeperOf(o.keys).Logger().With("outbox", display.Name(o.name))
 	if o.table, err = openTable(ctx, db, o.cfg.Table, o.name, o.log); err != nil {
 		return err

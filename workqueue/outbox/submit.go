@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/stored"
@@ -58,7 +59,7 @@ func Submit[T any](ctx context.Context, o *Outbox, tx Tx, q *workqueue.Queue[T],
 	if q == nil {
 		return check.Invalid("the queue", "is nil")
 	}
-	_, err := q.Submit(ctx, payload, append(slices.Clip(opts), stored.Divert(o.saveIn(tx)).(workqueue.TaskOption))...)
+	_, err := q.Submit(ctx, payload, append(slices.Clip(opts), hidden.Of(q).Divert(o.saveIn(tx)))...)
 	return err
 }
 

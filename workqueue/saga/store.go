@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -84,7 +85,7 @@ func (s *store) stretch(timeout time.Duration) time.Duration {
 	return lag.Of(kv.KeeperOf(s.keys)).Stretch(timeout)
 }
 
-func (s *store) hooks() *hooks.Set { return hooks.Of(kv.KeeperOf(s.keys).Cluster) }
+func (s *store) hooks() *hooks.Set { return wiring.Of(kv.KeeperOf(s.keys).Cluster).Hooks }
 
 func (s *store) queue(lease time.Duration) (*workqueue.Queue[ticket], error) {
 	return workqueue.Open[ticket](s.host, Prefix+s.name, workqueue.Config{Lease: lease})

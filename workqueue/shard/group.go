@@ -16,8 +16,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
@@ -73,7 +73,7 @@ func Open(h Host, name string, cfg Config) (*Group, error) {
 	}
 	g.store = h.KV(g.prefix)
 	g.keeper = kv.KeeperOf(g.store)
-	forwarded.Enable(g.keeper.Cluster)
+	wiring.Of(g.keeper.Cluster).Forwarded.Enable()
 	g.log = g.keeper.Logger().With("shard_group", display.Name(name))
 	g.leaving = g.keeper.Refusing(true, g.prefix) // like leaders, owners stop at the start of Leave
 	g.life, g.close = context.WithCancelCause(context.Background())

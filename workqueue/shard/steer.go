@@ -8,8 +8,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
-	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
 
@@ -130,7 +130,7 @@ func (g *Group) steer(ctx context.Context, act audit.Act, object string, fn func
 // audited reports an operator's act to the cluster's log if it succeeded, and otherwise wraps its error.
 func (g *Group) audited(ctx context.Context, act audit.Act, name string, err error) error {
 	if err == nil {
-		hooks.Of(g.keeper.Cluster).Audit(ctx, act, name)
+		wiring.Of(g.keeper.Cluster).Hooks.Audit(ctx, act, name)
 	}
 	return g.wrap(string(act)+" in", err)
 }

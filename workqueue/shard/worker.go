@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -59,7 +60,7 @@ func (g *Group) Run(ctx context.Context, fn func(context.Context, *Shard) error)
 	if fn == nil {
 		return g.wrap("run", invalid("the function is nil"))
 	}
-	if node, ok := g.keeper.Cluster.(interface{ ClientOnly() bool }); ok && node.ClientOnly() {
+	if wiring.Of(g.keeper.Cluster).ClientOnly {
 		return g.wrap("run", invalid("the node is ClientOnly, and only members own shards: use NonVoter for an owner that must not vote"))
 	}
 	key := runKey{g.keeper, g.name}

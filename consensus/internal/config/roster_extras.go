@@ -3,26 +3,20 @@ package config
 import (
 	"net/netip"
 	"time"
-)
 
-// fullRoster is a Roster that knows more about its seeds and its load; see the same methods of membership.List.
-type fullRoster interface {
-	Backoff() time.Duration
-	ListedSeeds() ([]netip.AddrPort, time.Time)
-	Forwards() map[netip.AddrPort][]netip.AddrPort
-	Rejoin(seed netip.AddrPort)
-}
+	"github.com/clatter-go/clatter/internal/seam/optional"
+)
 
 // Rejoin introduces this node to the one at a seed address, if the roster can.
 func Rejoin(r Roster, seed netip.AddrPort) {
-	if s, ok := r.(fullRoster); ok {
+	if s, ok := r.(optional.Seeds); ok {
 		s.Rejoin(seed)
 	}
 }
 
 // ListedSeeds returns the seeds, and when their lookup began. The time is zero if some may be missing.
 func ListedSeeds(r Roster) ([]netip.AddrPort, time.Time) {
-	if s, ok := r.(fullRoster); ok {
+	if s, ok := r.(optional.Seeds); ok {
 		return s.ListedSeeds()
 	}
 	return r.Seeds(), time.Time{}
@@ -30,7 +24,7 @@ func ListedSeeds(r Roster) ([]netip.AddrPort, time.Time) {
 
 // Forwards returns the advertised addresses behind the seeds that are known to lead only to members.
 func Forwards(r Roster) map[netip.AddrPort][]netip.AddrPort {
-	if s, ok := r.(fullRoster); ok {
+	if s, ok := r.(optional.Seeds); ok {
 		return s.Forwards()
 	}
 	return nil
@@ -38,7 +32,7 @@ func Forwards(r Roster) map[netip.AddrPort][]netip.AddrPort {
 
 // Backoff returns how much longer to wait before a retry, which is 0 unless this process is short of CPU.
 func Backoff(r Roster) time.Duration {
-	if s, ok := r.(fullRoster); ok {
+	if s, ok := r.(optional.Seeds); ok {
 		return s.Backoff()
 	}
 	return 0

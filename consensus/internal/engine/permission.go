@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -61,6 +62,11 @@ func applyPermissions(cfg *config.Config) func(context.Context) {
 	return r.run
 }
 
+var (
+	_ optional.Seeds                  = (*vettedRoster)(nil)
+	_ optional.Strangers[config.Peer] = (*vettedRoster)(nil)
+)
+
 func (r *vettedRoster) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,7 +82,7 @@ func (r *vettedRoster) Announce(a config.Announcement) {
 }
 
 func (r *vettedRoster) Strangers() []config.Peer {
-	if s, ok := r.Roster.(interface{ Strangers() []config.Peer }); ok {
+	if s, ok := r.Roster.(optional.Strangers[config.Peer]); ok {
 		return s.Strangers()
 	}
 	return nil

@@ -5,11 +5,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 )
-
-// strangerRoster is a Roster that keeps the nodes of other clusters out of Peers and lists them
-// separately.
-type strangerRoster interface{ Strangers() []config.Peer }
 
 // Strangers returns the names of the running nodes in sight that have this cluster's name and secret, and another
 // state. They belong to another cluster, or to another group of this one that neither side gives up.
@@ -36,7 +33,7 @@ func (e *Engine) strangers() []config.Peer {
 		return nil
 	}
 	own, seen := protocol.ClusterTag(g.Hash()), e.cfg.Roster.Peers()
-	if r, ok := e.cfg.Roster.(strangerRoster); ok {
+	if r, ok := e.cfg.Roster.(optional.Strangers[config.Peer]); ok {
 		seen = slices.Concat(seen, r.Strangers())
 	}
 	return slices.DeleteFunc(seen, func(p config.Peer) bool { return p.Cluster == 0 || p.Cluster == own || p.Dead || p.Leaving })

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 )
 
 // errRefused is the error of a request that a leaving node does not admit.
@@ -155,3 +156,8 @@ func closed(c <-chan struct{}) bool {
 		return false
 	}
 }
+
+var (
+	_ optional.Leaver = (*Hold)(nil)
+	_ optional.Leaver = (*retained)(nil)
+)

@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
@@ -25,7 +26,7 @@ func observers(k *session.Keeper, space command.Space, name string, shared bool)
 	case shared:
 		kind = observe.Read
 	}
-	return hooks.Of(k.Cluster).Lock(kind, name)
+	return wiring.Of(k.Cluster).Hooks.Lock(kind, name)
 }
 
 // countFailure counts an acquisition that ended with err, after the answer res if there was one. It

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 )
 
@@ -77,7 +78,7 @@ const (
 func (r *Request) warnIfShort(k *session.Keeper) {
 	delay, longest := time.Duration(r.LockDelay), time.Duration(r.MaxHold)
 	if duration.Doubtful(delay) || duration.Doubtful(longest) || duration.Doubtful(r.Retain) {
-		h := duration.WarnerOf(k.Cluster)
+		h := wiring.Of(k.Cluster).Durations
 		h.WarnIfShort("WithLockDelay", delay)
 		h.WarnIfShort("WithMaxHold", longest)
 		h.WarnIfShort("lock.Retain", r.Retain)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 )
 
 // retained is one grant of the cluster that serves a series of local holds (protocol 39). It is the
@@ -186,3 +187,5 @@ func (k *retained) InUse() bool {
 	h := k.current()
 	return h != nil && h.InUse()
 }
+
+var _ optional.Recaller = (*retained)(nil)

@@ -99,21 +99,18 @@ func NewTable(peers Peers, client bool) *Table {
 	return t
 }
 
-// host is the session.Cluster of a node.
-type host interface{ Forwarded() *Table }
-
-// Enable is called when the node behind a session.Cluster opens a shard group. Until then its middleware
-// ignores [Header], and records no steps.
-func Enable(cluster any) {
-	if node, ok := cluster.(host); ok {
-		node.Forwarded().enabled.Store(true)
+// Enable is called when the node opens a shard group. Until then its middleware ignores [Header], and records no
+// steps. t may be nil.
+func (t *Table) Enable() {
+	if t != nil {
+		t.enabled.Store(true)
 	}
 }
 
-// TableOf returns the Table of the node behind a session.Cluster, or nil unless it is enabled.
-func TableOf(cluster any) *Table {
-	if node, ok := cluster.(host); ok && node.Forwarded().enabled.Load() {
-		return node.Forwarded()
+// IfEnabled returns t after Enable, and otherwise nil. t may be nil.
+func (t *Table) IfEnabled() *Table {
+	if t != nil && t.enabled.Load() {
+		return t
 	}
 	return nil
 }

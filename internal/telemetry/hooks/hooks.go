@@ -83,20 +83,6 @@ func (s *Set) Audit(ctx context.Context, act audit.Act, name string) {
 	}
 }
 
-// Source is implemented by the adapters through which a node hands its cluster to other
-// packages. That keeps the Set out of exported signatures.
-type Source interface{ Hooks() *Set }
-
-var none = New(Config{})
-
-// Of returns the Set of a [Source], and for anything else one without observers.
-func Of(cluster any) *Set {
-	if s, ok := cluster.(Source); ok {
-		return s.Hooks()
-	}
-	return none
-}
-
 // patience is how long Close waits for hooks.
 const patience = time.Second
 

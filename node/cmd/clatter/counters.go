@@ -8,7 +8,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -72,7 +72,7 @@ func (a *app) addToCounter(ctx context.Context, n *node.Node, args []string) err
 	if err != nil {
 		return err
 	}
-	attach.Audit(ctx, n, audit.ChangeCounter, args[0])
+	inside.Audit(ctx, n, audit.ChangeCounter, args[0])
 	return a.printLine(inspect.Counter{Name: args[0], Value: value}, "%d", value)
 }
 
@@ -90,7 +90,7 @@ func (a *app) setCounter(ctx context.Context, n *node.Node, args []string) error
 	if err != nil {
 		return err
 	}
-	attach.Audit(ctx, n, audit.ChangeCounter, args[0])
+	inside.Audit(ctx, n, audit.ChangeCounter, args[0])
 	return a.printLine(inspect.Counter{Name: args[0], Value: value}, "Set counter %s from %d to %d.", display.Quote(args[0]), old, value)
 }
 

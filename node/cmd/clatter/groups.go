@@ -7,7 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -70,7 +70,7 @@ func groupsCloseCommand(a *app) *cobra.Command {
 			if err := in.CloseGroup(ctx, queue, id); err != nil {
 				return err
 			}
-			attach.Audit(ctx, a.node, audit.CloseGroup, queue+"/"+id)
+			inside.Audit(ctx, a.node, audit.CloseGroup, queue+"/"+id)
 			return a.printLine(taskRef{queue, id}, "Closed group %s.", id)
 		})),
 	}

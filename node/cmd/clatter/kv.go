@@ -17,7 +17,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -207,7 +207,7 @@ func (a *app) reportPut(ctx context.Context, n *node.Node, verb, key string, rev
 	if err != nil {
 		return kvError(err)
 	}
-	attach.Audit(ctx, n, audit.PutKey, key)
+	inside.Audit(ctx, n, audit.PutKey, key)
 	return a.printLine(viewOfKey(key, rev), "%s %s at revision %d.", verb, display.Quote(key), rev)
 }
 
@@ -245,7 +245,7 @@ func kvDeleteCommand(a *app) *cobra.Command {
 				if err != nil {
 					return kvError(err)
 				}
-				attach.Audit(ctx, n, audit.DeleteKey, args[0])
+				inside.Audit(ctx, n, audit.DeleteKey, args[0])
 				return a.printLine(deletedKeys{1}, "Deleted %s.", display.Quote(args[0]))
 			})(cmd, args)
 		},
@@ -291,7 +291,7 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 			return err
 		}
 		if done == 0 {
-			attach.Audit(context.WithoutCancel(ctx), n, audit.DeletePrefix, prefix)
+			inside.Audit(context.WithoutCancel(ctx), n, audit.DeletePrefix, prefix)
 		}
 		done += len(batch)
 	}

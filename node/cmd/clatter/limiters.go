@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -126,7 +126,7 @@ func (a *app) refundKey(ctx context.Context, l *limit.Limiter, args []string) er
 	if err := l.Refund(ctx, args[1], int(min(tokens, math.MaxInt))); err != nil {
 		return err
 	}
-	attach.Audit(ctx, a.node, audit.RefundTokens, args[0]) // the key may be a credential
+	inside.Audit(ctx, a.node, audit.RefundTokens, args[0]) // the key may be a credential
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/service"
 )
 
@@ -87,7 +87,7 @@ func (a *app) drainInstances(ctx context.Context, n *node.Node, name, which, rea
 		if err := catalog.Drain(ctx, in.Name, in.Addr, reason); err != nil {
 			return err
 		}
-		attach.Audit(ctx, n, act, in.Name+"/"+in.Addr)
+		inside.Audit(ctx, n, act, in.Name+"/"+in.Addr)
 	}
 	if instances, err = selected(); err != nil {
 		return err

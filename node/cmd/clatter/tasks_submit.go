@@ -16,7 +16,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/internal/wait"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -126,7 +126,7 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 				id, err := in.Submit(submitting, args[0], payload, create, opts...)
 				cancel()
 				if err == nil {
-					attach.Audit(ctx, a.node, audit.Submit, args[0])
+					inside.Audit(ctx, a.node, audit.Submit, args[0])
 				}
 				switch {
 				case errors.Is(err, workqueue.ErrNoQueue):

@@ -13,33 +13,21 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/ingress/forwarded"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/telemetry/audit"
-	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
 )
 
-// Of returns the Host of a *node.Node, or nil for one that was not started. Package node sets it.
-var Of func(node any) *Host
-
-// Audit logs an operator's act that a tool has made through a *node.Node.
-func Audit(ctx context.Context, node any, act audit.Act, name string) {
-	Of(node).Hooks.Audit(ctx, act, name)
-}
-
 // Host is the inside of one node.
 type Host struct {
+	wiring.Node
+
 	Cluster   string
 	Transport *transport.Transport
 	Members   *membership.List
-	Observer  bool // the node is no member; see node.Config.ClientOnly
-	Hooks     *hooks.Set
-	Forwarded *forwarded.Table
-	Delays    lag.Delays
 	Logger    *slog.Logger
 	Access    access.Checker    // nil without Config.Authorize
 	Unchecked *access.Unchecked // nil with it
@@ -59,9 +47,6 @@ type Host struct {
 
 	// Status is the node's handler of operator.MethodStatus.
 	Status func(ctx context.Context, from transport.Peer, req []byte) ([]byte, error)
-
-	// AllQueues makes a *node.State list every queue.
-	AllQueues func(ctx context.Context, state any) error
 
 	// Listen opens a second transport, by the same rules as the node's own. Its errors name the
 	// fields of node.Config. stop closes the transport.

@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -40,7 +41,7 @@ type Doctor struct {
 
 // New returns a Doctor for a node that has started.
 func New(n *node.Node) *Doctor {
-	host := attach.Of(n)
+	host := inside.Host(n)
 	return &Doctor{Limit: context.WithTimeout, node: n, wire: host.Transport, members: host.Members, host: host}
 }
 

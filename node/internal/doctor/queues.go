@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -22,7 +23,7 @@ type backlog struct {
 }
 
 func (d *Doctor) readQueues(ctx context.Context, e *examination) error {
-	if err := d.host.AllQueues(ctx, e.State); err != nil {
+	if err := inside.AllQueues(ctx, d.node, e.State); err != nil {
 		return err
 	}
 	return cmp.Or(d.readBacklogs(ctx, e), d.readGroups(ctx, e))

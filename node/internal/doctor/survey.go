@@ -61,7 +61,7 @@ func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 func (d *Doctor) probeQuorum(ctx context.Context) error {
 	ctx, cancel := d.Limit(ctx, d.host.Stretch(briefWait))
 	defer cancel()
-	if !d.host.Observer { // Ready also fails for faults of a member's own replica
+	if !d.host.ClientOnly { // Ready also fails for faults of a member's own replica
 		_, err := d.node.Consensus().Query(ctx, &command.Query{Kind: command.QueryKey})
 		return err
 	}

@@ -88,7 +88,7 @@ func (d *Doctor) ask(ctx context.Context, name string, request []byte) ([]byte, 
 // peers returns the members with their notes, including this node unless it is an observer.
 func (d *Doctor) peers() []membership.Peer {
 	peers := d.members.Peers()
-	if note := d.host.Note.Load(); note != nil && !d.host.Observer {
+	if note := d.host.Note.Load(); note != nil && !d.host.ClientOnly {
 		var self membership.Peer
 		self.Name, self.State, self.Note = d.node.Name(), membership.StateAlive, *note
 		peers = append(slices.Clip(peers), self)

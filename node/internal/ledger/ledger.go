@@ -8,12 +8,21 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 // Ledger is a [workqueue.Ledger] on the cluster of Keeper.
 type Ledger struct{ Keeper *session.Keeper }
+
+var (
+	_ wiring.Source                            = Ledger{}
+	_ lag.Delays                               = Ledger{}
+	_ optional.Versioned                       = Ledger{}
+	_ optional.SessionOwner[workqueue.Claimer] = Ledger{}
+)
 
 // Query reads the state linearizably.
 func (l Ledger) Query(ctx context.Context, q *command.Query) (command.Result, error) {
@@ -78,8 +87,8 @@ func (l Ledger) RequireVersion(ctx context.Context, need int) error {
 	return l.Keeper.RequireVersion(ctx, need)
 }
 
-// Hooks makes Ledger a [hooks.Source].
-func (l Ledger) Hooks() *hooks.Set { return hooks.Of(l.Keeper.Cluster) }
+// Wiring implements [wiring.Source].
+func (l Ledger) Wiring() *wiring.Node { return wiring.Of(l.Keeper.Cluster) }
 
 // claimer is a session that tasks are claimed under.
 type claimer struct{ *session.Session }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/conffile"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/service"
 )
 
@@ -43,7 +43,7 @@ func Run(ctx context.Context, n *node.Node, f *File, log *slog.Logger) {
 		latest <- next
 		return nil
 	}
-	files := &attach.Of(n).Files
+	files := &inside.Host(n).Files
 	defer f.Follow(files, "services", log, offer)()
 	report, untrack := files.Track("services")
 	defer untrack()

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/inside"
 	"github.com/clatter-go/clatter/node/internal/servicefile"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
@@ -73,7 +73,7 @@ func TestTheCatalogueFollowsTheFileWithoutGaps(t *testing.T) {
 				}
 			}
 		})
-		problems := attach.Of(c.Node(1)).Files.Problems
+		problems := inside.Host(c.Node(1)).Files.Problems
 		time.Sleep(time.Second)
 		require.Regexp(t, "line 1: .*permission denied", problems()["services"])
 		write(policy, "roles: {core: {nodes: n0, vote: true}, agent: {nodes: n1, write: [service: db]}}")

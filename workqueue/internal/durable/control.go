@@ -307,3 +307,5 @@ func (d *Queue) RunNow(ctx context.Context, id queuetype.TaskID) error {
 	}
 	return err
 }
+
+var _ executor.Counter = (*Queue)(nil)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -67,12 +68,6 @@ func describeSettings(s queuetype.Settings) []describedSetting {
 	}
 }
 
-// ownSession is implemented by a Ledger that reveals the session of its Do. Without it a process
-// that only submits declares its settings once, and not again after it has lost that session.
-type ownSession interface {
-	Own(ctx context.Context) (executor.Claimer, error)
-}
-
 // declared is the state of a durable queue's declarations: the cluster keeps the settings of a
 // process in force for as long as a session of that process is open.
 type declared struct {
@@ -115,7 +110,7 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 	do, session := d.engine.Ledger.Do, d.engine.Ctx
 	if worker != nil {
 		do, session = worker.claimer.Do, worker.ctx
-	} else if l, ok := d.engine.Ledger.(ownSession); ok {
+	} else if l, ok := d.engine.Ledger.(optional.SessionOwner[executor.Claimer]); ok {
 		own, err := l.Own(ctx)
 		if err != nil {
 			return err

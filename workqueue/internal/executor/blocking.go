@@ -84,9 +84,7 @@ func (x *Executor) concurrencyInForce(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.Options.Lease)
 	defer cancel()
 	read := x.Source.Stats
-	if s, ok := x.Source.(interface {
-		Counts(ctx context.Context) (queuetype.Stats, error)
-	}); ok {
+	if s, ok := x.Source.(Counter); ok {
 		read = s.Counts
 	}
 	stats, err := read(ctx)
@@ -133,4 +131,9 @@ func (x *Executor) setOnlySlot(h *hang, only bool) bool {
 func (x *Executor) logBlocking(j *Job, limit string) {
 	x.warn("blocking", j, "a hung handler blocks its queue: it ignores the end of its ctx; restart this node if it does not return",
 		"it has not returned within "+x.Options.Lease.String(), "limit", limit)
+}
+
+// Counter is a Source with a cheaper form of Stats.
+type Counter interface {
+	Counts(ctx context.Context) (queuetype.Stats, error)
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/telemetry/hooks"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
@@ -64,11 +66,11 @@ func NewEnv(self, zone string, ledger Ledger, peers Peers, log *slog.Logger) *En
 	// two engines.
 	rand.Read(start[:])
 	e := &Env{
-		Ledger: ledger, Peers: peers, Log: log, Hooks: hooks.Of(ledger), Self: self, Zone: zone,
+		Ledger: ledger, Peers: peers, Log: log, Hooks: wiring.Of(ledger).Hooks, Self: self, Zone: zone,
 		Instance: binary.BigEndian.Uint64(start[:]),
 		Draining: make(chan struct{}),
 	}
-	_, e.RemoteWorkers = ledger.(interface{ RemoteWorkers() })
+	_, e.RemoteWorkers = ledger.(optional.RemoteWorkers)
 	e.Ctx, e.stop = context.WithCancelCause(context.Background())
 	e.Interrupted, e.Interrupt = context.WithCancel(context.Background())
 	return e
@@ -175,9 +177,7 @@ func (e *Env) RequireSecond(ctx context.Context) error { return e.RequireVersion
 // RequireVersion returns a *[consensus.VersionError] until the cluster has reached a version. A
 // node's Ledger answers without I/O once it has.
 func (e *Env) RequireVersion(ctx context.Context, need int) error {
-	if l, ok := e.Ledger.(interface {
-		RequireVersion(context.Context, int) error
-	}); ok {
+	if l, ok := e.Ledger.(optional.Versioned); ok {
 		return l.RequireVersion(ctx, need)
 	}
 	res, err := e.Ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})

@@ -18,11 +18,3 @@ type Engine struct {
 	// Submit adds a task to a transaction. Its OnceKey is left to the caller.
 	Submit func(context.Context, *kv.Tx, *Task) error
 }
-
-// Package workqueue sets these. It imports this package, so its types cannot be named here.
-var (
-	// EngineOf takes a *workqueue.Engine.
-	EngineOf func(engine any) Engine
-	// Divert returns a workqueue.TaskOption with which Submit calls save and sends nothing.
-	Divert func(save Save) any
-)

@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/certfile"
 	"github.com/clatter-go/clatter/node/internal/conffile"
+	"github.com/clatter-go/clatter/node/internal/inside"
 )
 
 // openTLS returns nil without the TLS flags.
@@ -41,7 +41,7 @@ func (s *Server) followTLS(n *node.Node) (_ *tls.Config, stop func()) {
 		return nil
 	}
 	_ = prepare(s.tls.Initial)
-	host := attach.Of(n)
+	host := inside.Host(n)
 	current, stop := certfile.Reload(s.tls, &host.Files, "certificate", host.Logger.With("node", n.Name()), prepare)
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil }}, stop
 }

@@ -1,0 +1,48 @@
+// Package wiring is what a node gives to the parts that run on its cluster: primitives, queues, shards and services.
+//
+// Their constructors take a session.Cluster or a workqueue.Ledger. Those interfaces are released and cannot gain a
+// method, so this package has the one assertion that reaches beyond them.
+package wiring
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/ingress/forwarded"
+	"github.com/clatter-go/clatter/internal/lag"
+	"github.com/clatter-go/clatter/internal/telemetry/hooks"
+)
+
+// Node is not changed once a part has it. The client of another site has a value of its own.
+type Node struct {
+	// ClientOnly is node.Config.ClientOnly. Parts refuse what needs a member.
+	ClientOnly bool
+
+	Hooks     *hooks.Set
+	Durations *duration.Warner
+
+	// These are nil without a node.
+	Forwarded *forwarded.Table
+	Delays    lag.Delays // of this node and the voters
+	OwnDelay  lag.Source
+}
+
+// Cluster is what a session.Cluster and a workqueue.Ledger have in common.
+type Cluster interface {
+	Query(ctx context.Context, q *command.Query) (command.Result, error)
+	Unserved(ctx context.Context) error
+}
+
+// Source is a Cluster that belongs to a node. Each implementation asserts this at compile time.
+type Source interface{ Wiring() *Node }
+
+var none = Node{Hooks: hooks.New(hooks.Config{}), Durations: new(duration.Warner)}
+
+// Of returns the wiring of a [Source]. Any other cluster, such as a Byzantine one, gets one without observers.
+func Of(c Cluster) *Node {
+	if s, ok := c.(Source); ok {
+		return s.Wiring()
+	}
+	return &none
+}
