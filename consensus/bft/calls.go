@@ -213,7 +213,7 @@ func (c *cluster) answer(a *wire.Answer) {
 	default:
 		k.result = a.Result
 		k.result.Body = slices.Clone(a.Result.Body) // a small value must not keep the whole letter alive
-		if k.unsure && k.writes && k.op != command.OpCloseSession && a.Result.Code == command.NoSession && a.Result.N == 0 {
+		if k.unsure && k.writes && command.OutcomeLost(k.op, &a.Result) {
 			k.err = c.unknown(k, fmt.Errorf("%w: %w", consensus.ErrOutcomeLost, consensus.ErrSessionExpired))
 		}
 	}

@@ -193,8 +193,8 @@ func (c *cluster) Query(ctx context.Context, q *command.Query) (command.Result, 
 // QueryStale is Query, because the state of a single replica cannot be trusted. It answers a QueryTurn
 // with the code Unknown, as a node without a replica does.
 func (c *cluster) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
-	if q.Kind == command.QueryTurn {
-		return command.Result{Code: command.Unknown}, nil
+	if res, answered := command.StaleWithoutReplica(q); answered {
+		return res, nil
 	}
 	res, err := c.Query(ctx, q)
 	if err == nil && (res.Code == command.OK || res.Code == command.NotFound) && res.Rev < s.AtLeast {

@@ -48,10 +48,14 @@ func (k *call) follows(w *call) bool {
 		return false
 	case w.unsure:
 		return true
-	case len(k.holds()) > 0:
-		return slices.Contains(w.holds(), k.holds()[0])
 	}
-	return w.session == k.session || slices.ContainsFunc(w.holds(), func(h command.HoldRef) bool { return h.Session == k.session })
+	ended := flow.Ends(k.session, k.holds())
+	for scope := range flow.Needs(w.session, w.holds()) {
+		if scope == ended {
+			return true
+		}
+	}
+	return false
 }
 
 func (k *call) holds() []command.HoldRef {

@@ -121,8 +121,8 @@ func (c *client) Query(ctx context.Context, q *command.Query) (command.Result, e
 // QueryStale answers a QueryTurn with the code Unknown, as a node without a replica does. Asking a
 // gateway's replica would save no round trip between the sites, and the next gateway may be behind it.
 func (c *client) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
-	if q.Kind == command.QueryTurn {
-		return command.Result{Code: command.Unknown}, nil
+	if res, answered := command.StaleWithoutReplica(q); answered {
+		return res, nil
 	}
 	f := frame{kind: frameQuery, args: [3]uint64{uint64(s.MaxAge), uint64(s.AtLeast)}, body: command.Encode(q)}
 	return c.observe(ctx, hooks.StaleRead, &call{frame: f, asked: s})
@@ -257,7 +257,7 @@ func (c *client) settle(k *call, res command.Result, err error) {
 	doubt := k.kind == frameDo && k.unsure
 	switch {
 	case errors.Is(err, consensus.ErrOutcomeLost) && k.kind == frameDo,
-		err == nil && doubt && res.Code == command.NoSession && res.N == 0 && k.op != command.OpCloseSession:
+		err == nil && doubt && command.OutcomeLost(k.op, &res):
 		err = outcome.OutcomeLost(consensus.ErrSessionExpired)
 	case err != nil && doubt: // the refusal says nothing about the earlier attempt, so it stays out of the chain
 		err = c.unknown(k, fmt.Errorf("sending it again failed: %v", err))

@@ -96,7 +96,6 @@ type call struct {
 	query   bool
 	linger  bool // see Client.Start
 	urgent  bool // taken beyond the bounds on what is outstanding
-	closing bool // ends its session: that this is not there any more is a success
 	done    chan struct{}
 	stage   atomic.Uint32 // handed, left, withdrawn: with the present link
 
@@ -176,7 +175,7 @@ func (c *Client) newCall(ctx context.Context, cmd *command.Cmd) (*call, error) {
 	line := flow.LineOf(cmd.Op, len(b))
 	return &call{
 		cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session, line: line, prompt: line == flow.Prompt && !flow.IsBarrier(cmd),
-		urgent: cmd.Op.Urgent(), closing: cmd.Op == command.OpCloseSession, done: make(chan struct{}),
+		urgent: cmd.Op.Urgent(), done: make(chan struct{}),
 	}, nil
 }
 
@@ -385,10 +384,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 		if r.Verdict == protocol.Answered {
 			// A refusal stands for earlier attempts too: the leader refuses no copy of an applied command.
 			k.result, k.err = r.Result, denial(outcome.DeniedIn(&r.Result))
-			// With an N it is another session that has ended: that of this call lives, and its answer
-			// counts for all attempts.
-			if k.unsure && !k.query && !k.closing && r.Result.Code == command.NoSession && r.Result.N == 0 {
-				// An earlier attempt may have been applied before the session ended.
+			if k.unsure && !k.query && command.OutcomeLost(k.op, &r.Result) {
 				k.err = c.unknown(k, lost)
 			}
 			c.answered(l, k, now)
@@ -489,7 +485,7 @@ func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
 		// of room would say so; e has its bytes in memory anyway.
 		again := &call{
 			cmd: k.cmd, issued: k.issued, op: k.op, session: k.session, line: k.line, prompt: k.prompt,
-			retry: true, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{}),
+			retry: true, urgent: true, unsure: true, done: make(chan struct{}),
 		}
 		r, err := c.send(ctx, again)
 		if err == nil && r.Code == command.Stale {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -94,9 +95,8 @@ func promptQuery(q *command.Query) bool {
 type precedence struct {
 	// all precedes every release: its caller has stopped waiting and may have gone on to unlock, so
 	// it must not be applied under the next holder.
-	all      uint64
-	holds    map[command.HoldRef]uint64   // guarded by that hold
-	sessions map[command.SessionID]uint64 // sent under that session, or guarded by one of its holds
+	all    uint64
+	scopes map[flow.Scope]uint64 // that need the scope
 }
 
 // precedence looks through all calls. c.mu is held.
@@ -104,7 +104,7 @@ func (c *Client) precedence() *precedence {
 	if c.strays {
 		return &precedence{}
 	}
-	p := &precedence{all: math.MaxUint64, holds: map[command.HoldRef]uint64{}, sessions: map[command.SessionID]uint64{}}
+	p := &precedence{all: math.MaxUint64, scopes: map[flow.Scope]uint64{}}
 	for id := range c.abandoned {
 		p.all = min(p.all, id)
 	}
@@ -116,30 +116,21 @@ func (c *Client) precedence() *precedence {
 		if k.retry || k.ctx.Err() != nil {
 			p.all = min(p.all, id)
 		}
-		lower(p.sessions, k.session, id)
-		for _, hold := range k.holds() {
-			if hold == (command.HoldRef{}) { // a guard that has only a token
-				p.all = min(p.all, id)
+		if slices.Contains(k.holds(), command.HoldRef{}) { // a guard that has only a token
+			p.all = min(p.all, id)
+		}
+		for scope := range flow.Needs(k.session, k.holds()) {
+			if old, ok := p.scopes[scope]; !ok || id < old {
+				p.scopes[scope] = id
 			}
-			lower(p.holds, hold, id)
-			lower(p.sessions, hold.Session, id)
 		}
 	}
 	return p
 }
 
-func lower[K comparable](ids map[K]uint64, key K, id uint64) {
-	if old, ok := ids[key]; !ok || id < old {
-		ids[key] = id
-	}
-}
-
 // precede reports whether an earlier write must be applied before the release k.
 func (p *precedence) precede(k *call) bool {
-	id, ok := p.sessions[k.session]
-	if holds := k.holds(); len(holds) > 0 {
-		id, ok = p.holds[holds[0]]
-	}
+	id, ok := p.scopes[flow.Ends(k.session, k.holds())]
 	return p.all < k.id || ok && id < k.id
 }
 

@@ -43,8 +43,8 @@ func (c *Client) QueryStale(ctx context.Context, q *command.Query, s protocol.St
 	}
 	var seen protocol.StaleRead
 	v := c.host.Reader()
-	if v == nil && q.Kind == command.QueryTurn { // it is read this way to save a round trip, and a voter may be far away
-		return command.Result{Code: command.Unknown}, nil
+	if res, answered := command.StaleWithoutReplica(q); v == nil && answered {
+		return res, nil
 	}
 	if v != nil {
 		seen, err = v.QueryStale(ctx, q, s)
