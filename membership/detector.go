@@ -144,7 +144,7 @@ func (d *detector) gossipAlive(s sight, failed bool, now time.Time) bool {
 // at once. Otherwise a short check decides.
 func (d *detector) gossipDead(i incarnation) bool {
 	m := d.nodes[i]
-	if m == nil || m.failed || m.check != nil && m.check.rounds > confirmTicks {
+	if m == nil || m.failed || (m.check != nil && m.check.rounds > confirmTicks) {
 		d.forget(i)
 		return true
 	}
@@ -343,7 +343,7 @@ func relaysAmong(all []*monitored) []process {
 	var direct, others []process
 	for _, m := range all {
 		switch {
-		case m.failed || m.check != nil && m.check.rounds > 0:
+		case m.failed || (m.check != nil && m.check.rounds > 0):
 		case m.relayed:
 			others = append(others, m.process())
 		default:

@@ -83,7 +83,7 @@ func (tr *tracer) run(ctx context.Context) {
 		maps.DeleteFunc(tr.traces, func(seed netip.AddrPort, _ *trace) bool { return !slices.Contains(seeds, seed) })
 		tr.mu.Unlock()
 		formed := l.cluster() != 0
-		if formed || len(seeds) > maxTries && !tr.progressing() { // so many are mostly nodes that have not joined yet
+		if formed || (len(seeds) > maxTries && !tr.progressing()) { // so many are mostly nodes that have not joined yet
 			seeds = someOf(seeds, 1)
 		}
 		seeds = someOf(seeds, maxTries)

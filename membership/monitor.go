@@ -134,7 +134,7 @@ func (l *List) see(s sight, err error) {
 	case s.process() == l.process():
 	case s.up:
 		pass = l.detector.gossipAlive(s, e != nil && e.state == StateFailed, now)
-	case s.meta.leaving || e != nil && e.meta.leaving:
+	case s.meta.leaving || (e != nil && e.meta.leaving):
 		l.detector.forget(s.incarnation)
 	default:
 		pass = l.detector.gossipDead(s.incarnation)

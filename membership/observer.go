@@ -236,7 +236,7 @@ func (o *observer) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, n := range nodes {
 		s, err := sightOf(n, true)
 		gone := n.State == memberlist.StateDead || n.State == memberlist.StateLeft
-		if err != nil || gone && (s.meta.leaving || n.State == memberlist.StateLeft) {
+		if err != nil || (gone && (s.meta.leaving || n.State == memberlist.StateLeft)) {
 			continue
 		}
 		e := &entry{name: s.name, boot: s.boot, addr: s.addr, meta: s.meta, state: stateOf(s.meta)}
@@ -259,7 +259,8 @@ func decodeListing(b []byte) (members []*entry) {
 		addr, addrErr := netip.ParseAddrPort(r.string())
 		e.addr, e.state, e.since = addr, State(r.byte()), time.Unix(0, int64(r.uint64()))
 		m, metaErr := decodeMeta(r.take(r.uvarint()))
-		if e.meta = m; !r.bad && addrErr == nil && metaErr == nil && (e.state.present() || e.state == StateFailed) {
+		e.meta = m
+		if !r.bad && addrErr == nil && metaErr == nil && (e.state.present() || e.state == StateFailed) {
 			members = append(members, e)
 		}
 	}
@@ -286,7 +287,8 @@ func (r *roster) mirror(members []*entry, now time.Time) (events []Event) {
 	for _, e := range r.sorted() {
 		was := old[e.name]
 		if e.since.IsZero() && len(old) > 0 { // gossip has no times, so only later changes get one
-			if e.since = now; was != nil && was.boot == e.boot && was.state == e.state {
+			e.since = now
+			if was != nil && was.boot == e.boot && was.state == e.state {
 				e.since = was.since
 			}
 		}

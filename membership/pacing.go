@@ -78,7 +78,8 @@ func (l *List) wakeReaders() {
 		l.collecting = time.AfterFunc(time.Duration(members)*time.Millisecond, func() {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if l.collecting = nil; !l.closed {
+			l.collecting = nil
+			if !l.closed {
 				wake()
 			}
 		})

@@ -78,7 +78,8 @@ var (
 
 // parseSeedLines returns the seeds of a file, and an error for everything else that is no comment.
 func parseSeedLines(lines []string, own netip.AddrPort) (entries []Discoverer, err error) {
-	if entries, err = parseSeeds(lines, own, true); len(entries) == 0 {
+	entries, err = parseSeeds(lines, own, true)
+	if len(entries) == 0 {
 		return parseSeeds(lines, own, false) // it may be another file, such as that of the secret
 	}
 	return entries, err

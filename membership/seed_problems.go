@@ -113,7 +113,8 @@ func (s *seeker) reportSeeds() {
 		lasting := map[string]bool{}
 		for _, p := range from.problems {
 			texts = append(texts, p.text)
-			if lasting[p.key] = true; !from.logged[p.key] {
+			lasting[p.key] = true
+			if !from.logged[p.key] {
 				fresh = append(fresh, p.text)
 			}
 		}

@@ -157,7 +157,7 @@ func (l *List) Strangers() (out []Peer) {
 	for p := range l.strangers {
 		s, ok := l.strangerAt(p)
 		e := l.roster.members[p.name]
-		replaced := l.roster.at(p.addr) || e != nil && e.state.present() && e.boot > p.boot
+		replaced := l.roster.at(p.addr) || (e != nil && e.state.present() && e.boot > p.boot)
 		if ok && !replaced && time.Since(s.last) <= keepAnswer {
 			out = append(out, Peer{Name: p.name, Boot: p.boot, Addr: p.addr, Zone: s.meta.zone, State: stateOf(s.meta), Note: s.meta.note})
 		}
@@ -191,7 +191,7 @@ func (r *roster) shows(p process) *entry {
 // holds reports whether p is a member or a ghost.
 func (r *roster) holds(p process) bool {
 	g, ghost := r.ghosts[p.incarnation]
-	return ghost && g.addr == p.addr || r.shows(p) != nil
+	return (ghost && g.addr == p.addr) || r.shows(p) != nil
 }
 
 // expel removes a process that the roster holds. To watchers a member has left. Its entry stays

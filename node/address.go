@@ -32,7 +32,7 @@ func (c *Config) cleanAddresses() {
 		// not meant to join others; otherwise it could bootstrap a second cluster.
 		alone := *c
 		alone.Join = nil
-		if c.Discover != nil || c.Expect == 1 || c.Expect == 0 && (c.FoundAlone || alone.loopback()) {
+		if c.Discover != nil || c.Expect == 1 || (c.Expect == 0 && (c.FoundAlone || alone.loopback())) {
 			c.Join = nil
 		}
 	}
@@ -66,7 +66,7 @@ func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 		bad("Join", "all elements are empty, as from an unset variable: use host:port, or no elements if this node needs no seeds")
 		return
 	}
-	if c.JoinComplete && (len(c.Join) == 0 && c.Discover == nil || slices.Contains(c.Join, "lan://")) {
+	if c.JoinComplete && ((len(c.Join) == 0 && c.Discover == nil) || slices.Contains(c.Join, "lan://")) {
 		bad("JoinComplete", "it needs seeds that list all nodes, such as a dns:// name; lan:// finds only those in reach")
 	}
 	for _, seed := range c.Join {

@@ -50,7 +50,8 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 	h.Cluster, h.Transport, h.Logger = n.cluster, n.wire, cfg.Logger
 	h.Members, h.Access, h.Unchecked = n.members, n.access, n.unchecked
 	h.SessionTTL, h.LeastTTL, h.TaskLabels = cfg.SessionTTL, cfg.Pace.leastTTL(), placed(cfg, n.name)
-	if h.PeerName = cfg.PeerName; h.PeerName == nil {
+	h.PeerName = cfg.PeerName
+	if h.PeerName == nil {
 		h.PeerName = transport.DefaultPeerName
 	}
 	*hidden.Of(&n.hiddenInside) = internals{Host: h, AllQueues: n.readAllQueues}

@@ -67,7 +67,8 @@ func (n *Node) newestReplica(ctx context.Context) (name string, err error) {
 		wg.Go(func() {
 			answers[i].name = p.Name
 			var answer []byte
-			if answer, errs[i] = n.wire.Call(ctx, p.Name, operator.MethodStatus, nil); errs[i] == nil {
+			answer, errs[i] = n.wire.Call(ctx, p.Name, operator.MethodStatus, nil)
+			if errs[i] == nil {
 				errs[i] = json.Unmarshal(answer, &answers[i])
 			}
 		})

@@ -73,7 +73,8 @@ func (t table[T]) histogram(name, help string, of func(T) Histogram) {
 // addAll adds metrics without labels. They have no sample if from is nil.
 func addAll[T any](t *exposition, metrics []metric[*T], from *T) {
 	for _, m := range metrics {
-		if t.family(m.kind, m.name, m.help); from != nil {
+		t.family(m.kind, m.name, m.help)
+		if from != nil {
 			t.sample(m.of(from))
 		}
 	}

@@ -81,7 +81,8 @@ func (p Policy) Authorize(a Access) error {
 		return errNoSites
 	}
 	if a.Site != "" {
-		if a.Site = ""; p.Authorize(a) == nil {
+		a.Site = ""
+		if p.Authorize(a) == nil {
 			return errNotInSites
 		}
 	}
@@ -150,7 +151,7 @@ func (r *Role) mistake() string {
 func (r *Role) selects(a *Access) bool {
 	for _, name := range r.Nodes {
 		name = strings.TrimSpace(name) // no node's name has white space
-		if start, wild := strings.CutSuffix(name, "*"); name == a.Node || wild && strings.HasPrefix(a.Node, start) {
+		if start, wild := strings.CutSuffix(name, "*"); name == a.Node || (wild && strings.HasPrefix(a.Node, start)) {
 			return true
 		}
 	}
@@ -158,7 +159,7 @@ func (r *Role) selects(a *Access) bool {
 }
 
 func (r *Role) allows(a *Access) bool {
-	if r.Vote || r.Admin && a.Action != ActionVote {
+	if r.Vote || (r.Admin && a.Action != ActionVote) {
 		return true
 	}
 	if a.Site != "" && !slices.ContainsFunc(r.Sites, func(site string) bool { return strings.EqualFold(strings.TrimSpace(site), a.Site) }) {

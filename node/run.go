@@ -102,7 +102,8 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 			g.errs = append(g.errs, fmt.Errorf("run node: %w: %w", ErrAddressChanged, lost))
 			stop(fmt.Errorf("%w because %w", context.Canceled, ErrAddressChanged))
 		case r := <-g.results:
-			if g.record(r); len(g.running) == 0 {
+			g.record(r)
+			if len(g.running) == 0 {
 				stop(errors.New("all functions have returned"))
 			}
 		}

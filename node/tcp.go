@@ -64,7 +64,8 @@ func (c *Config) listen(env seam.Env) (net.PacketConn, transport.TCP, error) {
 		if tcp.Listener, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(local.Port))); err == nil {
 			return conn, tcp, nil
 		}
-		if _ = conn.Close(); port != 0 || try == portTries {
+		_ = conn.Close()
+		if port != 0 || try == portTries {
 			return nil, transport.TCP{}, err
 		}
 	}

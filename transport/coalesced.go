@@ -43,7 +43,8 @@ func (c *coalesced) ReadBatch(ms []ipv4.Message, flags int) (n int, err error) {
 		}
 		m.N = copy(m.Buffers[0], piece.Buffers[0][c.offset:end])
 		m.NN, m.Addr, m.Flags = copy(m.OOB, piece.OOB[:piece.NN]), piece.Addr, piece.Flags
-		if c.offset = end; end == piece.N {
+		c.offset = end
+		if end == piece.N {
 			c.unread, c.offset = c.unread[1:], 0
 		}
 	}

@@ -58,7 +58,7 @@ func (tr *trust) receive(payload []byte) {
 // peer that has shown none of them for trustGrace.
 func (l *link) renewTrust() {
 	tr, rotations, proofs := &l.trust, l.t.rotations.Load(), l.trust.proofs.Load()
-	if rotations != tr.sentFor || proofs != nil && !tr.sent {
+	if rotations != tr.sentFor || (proofs != nil && !tr.sent) {
 		if ours, err := l.t.id.Prove(l.conn.ConnectionState().TLS, l.dialed); err == nil && l.send(frameProof, ours) {
 			tr.sent, tr.sentFor = true, rotations
 		}

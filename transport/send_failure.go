@@ -49,7 +49,8 @@ func (t *Transport) noteHandshakeSend(b []byte, to net.Addr, err error) {
 		return
 	}
 	e := &sendError{to: addrPort(to), at: time.Now()}
-	switch e.errno, _ = errors.AsType[syscall.Errno](err); e.errno {
+	e.errno, _ = errors.AsType[syscall.Errno](err)
+	switch e.errno {
 	case syscall.EMSGSIZE, tooLong:
 		e.advice = "raise the MTU to at least 1280, or set TCP to always on all nodes"
 	case syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.EACCES, syscall.EINVAL: // the last two for prohibit and blackhole routes
@@ -82,7 +83,8 @@ func (t *Transport) dialError(addr netip.AddrPort, err error) error {
 	f.mu.Lock()
 	e := f.last[addr]
 	f.mu.Unlock()
-	if err = t.refusal(err); e != nil && time.Since(e.at) < time.Minute {
+	err = t.refusal(err)
+	if e != nil && time.Since(e.at) < time.Minute {
 		return fmt.Errorf("%w (%w)", e, err)
 	}
 	return err

@@ -24,7 +24,7 @@ type shortages struct {
 
 // noteShortage counts err if it is a shortage, and logs it at most once a minute.
 func (t *Transport) noteShortage(err error) {
-	if err == nil || !errors.Is(err, syscall.ENOBUFS) && !errors.Is(err, syscall.ENOMEM) && !errors.Is(err, noBuffers) {
+	if err == nil || (!errors.Is(err, syscall.ENOBUFS) && !errors.Is(err, syscall.ENOMEM) && !errors.Is(err, noBuffers)) {
 		return
 	}
 	s := &t.gossip.shortages

@@ -27,7 +27,8 @@ func (t *Transport) acceptTCP() {
 		pending := t.tcp.pending.Add(raw, addrPort(raw.RemoteAddr()).Addr())
 		t.work.Go(func() {
 			err := t.serveTCP(pending)
-			if _ = raw.Close(); err != nil {
+			_ = raw.Close()
+			if err != nil {
 				t.log.Debug("TCP connection refused", "from", raw.RemoteAddr().String(), "reason", err)
 			}
 		})
@@ -114,7 +115,8 @@ func (t *Transport) serveQUIC(socket net.PacketConn) {
 	ctx, cancel := context.WithTimeout(t.ctx, firstByte)
 	defer cancel()
 	conn, err := listener.Accept(ctx)
-	if _ = listener.Close(); err == nil {
+	_ = listener.Close()
+	if err == nil {
 		t.takeOn(conn)
 		<-conn.Context().Done()
 		if closed, ok := errors.AsType[*quic.ApplicationError](context.Cause(conn.Context())); ok && !closed.Remote && closed.ErrorCode == connLimit {

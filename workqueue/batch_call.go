@@ -165,7 +165,7 @@ func (c *batchCall[T]) settle(otherwise func(m *member[T]) error) {
 	var ended []*member[T]
 	for _, m := range c.members {
 		said := m.task.said()
-		if m.settled || !said.decided && otherwise == nil {
+		if m.settled || (!said.decided && otherwise == nil) {
 			continue
 		}
 		if !said.decided {

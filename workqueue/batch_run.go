@@ -83,7 +83,8 @@ func (c *batcher[T]) run(b *executor.Batch) {
 		overdue := false
 		select {
 		case m := <-arrivals:
-			if waiting = append(waiting, m); due == nil {
+			waiting = append(waiting, m)
+			if due == nil {
 				due = time.After(c.meetingTime())
 			}
 		case <-ended:
@@ -92,7 +93,7 @@ func (c *batcher[T]) run(b *executor.Batch) {
 			overdue = true
 			c.noteHeld()
 		}
-		if len(waiting) == 0 || len(waiting) < open && !overdue {
+		if len(waiting) == 0 || (len(waiting) < open && !overdue) {
 			continue
 		}
 		slices.SortFunc(waiting, func(a, b *member[T]) int { return cmp.Compare(a.order, b.order) })

@@ -111,7 +111,7 @@ func (e *Engine) FinishVolatile(ctx context.Context) {
 		if away > 0 || waiting != before {
 			progress, before = time.Now(), waiting
 		}
-		late := ctx.Err() != nil || !limited && time.Since(began) >= executor.UnboundedDrain
+		late := ctx.Err() != nil || (!limited && time.Since(began) >= executor.UnboundedDrain)
 		if waiting+away == 0 || late || time.Since(progress) >= e.env.Stretch(time.Second) || !e.hasPeers() {
 			break
 		}

@@ -98,7 +98,8 @@ func (q *Queue[T]) GroupProgress(ctx context.Context, id TaskID) iter.Seq[Progre
 			var suspension executor.Suspension
 			suspension.Begin(ctx)
 			slept := wait.Sleep(ctx, lookEvery)
-			if suspension.End(ctx); !slept {
+			suspension.End(ctx)
+			if !slept {
 				return
 			}
 		}

@@ -75,7 +75,7 @@ func MaxDelay(d time.Duration) TaskOption { return func(s *spec) { s.demand().Ma
 func (s *spec) checkDebounce() error {
 	const tooShort = "is %v, less than 1ms: give it a unit, as in 5*time.Second"
 	switch c := s.Constraints; {
-	case c == nil || !c.Debounce && c.MaxDelay == nil:
+	case c == nil || (!c.Debounce && c.MaxDelay == nil):
 		return nil
 	case !c.Debounce:
 		return check.Invalid("MaxDelay", "needs Debounce")

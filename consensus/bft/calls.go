@@ -115,7 +115,7 @@ func (t *calls) take(now time.Time) (batch []wire.Call) {
 		if k.over {
 			return true
 		}
-		if len(batch) == wire.MaxCalls || len(batch) > 0 && k.size() > room || !k.urgent && (blocked || t.inFlight+k.size() > maxInFlight) {
+		if len(batch) == wire.MaxCalls || (len(batch) > 0 && k.size() > room) || (!k.urgent && (blocked || t.inFlight+k.size() > maxInFlight)) {
 			blocked = true
 			return false
 		}
@@ -255,7 +255,7 @@ func (c *cluster) sendLoop() {
 func (c *cluster) busy() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.calls.byID)+len(c.calls.queue) > 0 || c.stream != nil && len(c.stream.early) > 0
+	return len(c.calls.byID)+len(c.calls.queue) > 0 || (c.stream != nil && len(c.stream.early) > 0)
 }
 
 func (c *cluster) expire(now time.Time) {

@@ -131,7 +131,8 @@ func (c *cluster) signedGrant(l *link, payload []byte) error {
 			continue
 		}
 		col.Signatures = slices.DeleteFunc(col.Signatures, func(o wire.Signature) bool { return o.Signer == l.key || c.links[o.Signer] == nil })
-		if col.Signatures = append(col.Signatures, s.Signature); len(col.Signatures) >= c.enough() {
+		col.Signatures = append(col.Signatures, s.Signature)
+		if len(col.Signatures) >= c.enough() {
 			col.done <- col.Encode()
 			delete(c.collections, col)
 		}

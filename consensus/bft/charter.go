@@ -122,7 +122,7 @@ func (c Charter) Validate() error {
 		return charterError("%d replicas: a cluster has %d to %d", len(c.Replicas), minReplicas, wire.MaxReplicas)
 	case len(c.Members) > maxMembers:
 		return charterError("%d members: at most %d are allowed", len(c.Members), maxMembers)
-	case c.MaxHold < 0 || c.MaxHold > 0 && c.MaxHold < time.Second:
+	case c.MaxHold < 0 || (c.MaxHold > 0 && c.MaxHold < time.Second):
 		return charterError("the longest hold is %v: use at least 1s, or 0 for no limit", c.MaxHold)
 	}
 	seen := owners{}

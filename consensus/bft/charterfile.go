@@ -75,7 +75,8 @@ func ParseCharter(file []byte) (Charter, error) {
 	p := parser{owners: owners{}, settings: map[string]bool{}}
 	for i, line := range lines {
 		p.rest = line
-		if p.line(); p.err != nil {
+		p.line()
+		if p.err != nil {
 			p.err.Line = i + 1
 			return Charter{}, p.err
 		}
@@ -188,7 +189,8 @@ func (p *parser) setting(keyword, value string) {
 	if p.settings[keyword] {
 		p.fail("%s is set twice", keyword)
 	}
-	if p.settings[keyword] = true; p.more() {
+	p.settings[keyword] = true
+	if p.more() {
 		p.fail("unexpected %s after the value of %s", display.Quote(p.rest), keyword)
 	}
 }
@@ -225,7 +227,8 @@ func (p *parser) key(text string) []byte {
 func (p *parser) replica(name string) {
 	r, key := Replica{Name: name}, ""
 	p.attributes(map[string]*string{"addr": &r.Addr, "peer": &r.PeerAddr, "key": &key}, nil, "replica NAME addr=HOST:PORT peer=HOST:PORT key=KEY")
-	if r.Key = p.key(key); p.err == nil {
+	r.Key = p.key(key)
+	if p.err == nil {
 		p.err = p.owners.addReplica(r)
 	}
 	p.charter.Replicas = append(p.charter.Replicas, r)
@@ -234,7 +237,8 @@ func (p *parser) replica(name string) {
 func (p *parser) member(name string) {
 	m, key := Member{Name: name}, ""
 	p.attributes(map[string]*string{"key": &key}, map[string]*[]string{"read": &m.Read, "write": &m.Write}, "member NAME key=KEY write=PREFIX read=PREFIX")
-	if m.Key = p.key(key); p.err == nil {
+	m.Key = p.key(key)
+	if p.err == nil {
 		p.err = p.owners.addMember(m)
 	}
 	p.charter.Members = append(p.charter.Members, m)

@@ -74,7 +74,8 @@ func (c *cluster) close() {
 	c.mu.Lock()
 	c.closed = true
 	for _, k := range c.calls.byID {
-		if k.err = consensus.ErrClosed; k.mayHaveRun() {
+		k.err = consensus.ErrClosed
+		if k.mayHaveRun() {
 			k.err = c.unknown(k, consensus.ErrClosed)
 		}
 		c.calls.finish(k)

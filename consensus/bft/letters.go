@@ -87,7 +87,8 @@ func (c *cluster) signedLetter(l *link, payload []byte) error {
 		s.waiting = time.Now()
 	}
 	s.early[letter.Number] = &letter
-	if c.deliver(); len(s.early) > maxEarly {
+	c.deliver()
+	if len(s.early) > maxEarly {
 		c.skipGap()
 	}
 	c.sendable.Notify()
@@ -103,7 +104,7 @@ func (c *cluster) interested(letter *wire.Letter, digest [sha256.Size]byte) *str
 	if s == nil || letter.Member != c.public || letter.Stream != s.Stream {
 		return nil
 	}
-	if known, same := s.accepted.compare(letter.Number, digest); same || !known && letter.Number <= s.delivered {
+	if known, same := s.accepted.compare(letter.Number, digest); same || (!known && letter.Number <= s.delivered) {
 		return nil
 	}
 	return s
@@ -157,7 +158,8 @@ func (c *cluster) heardGone(l *link, birth uint64) {
 	if c.stream == nil || c.stream.Birth != birth {
 		return
 	}
-	if l.gone = true; c.count(func(o *link) bool { return o.gone }) < c.enough() {
+	l.gone = true
+	if c.count(func(o *link) bool { return o.gone }) < c.enough() {
 		return
 	}
 	for _, o := range c.links {

@@ -99,7 +99,8 @@ func (c *cluster) connect(ctx context.Context, l *link, version uint64) error {
 	}
 	wire.OfferVersion(config, version)
 	raw, err := c.open(ctx, l.Addr)
-	if c.setSilent(l, err == nil); err != nil {
+	c.setSilent(l, err == nil)
+	if err != nil {
 		return err
 	}
 	secure := tls.Client(raw, config)

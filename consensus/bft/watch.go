@@ -70,11 +70,13 @@ func (c *cluster) follow(ctx context.Context, q command.Query, yield func(consen
 				return nil
 			}
 		}
-		if q.Rev = res.Rev; res.N != 0 {
+		q.Rev = res.Rev
+		if res.N != 0 {
 			continue
 		}
 		if time.Since(synced) >= syncEvery {
-			if synced = time.Now(); !yield(consensus.Update{Synced: true, Rev: q.Rev}, nil) {
+			synced = time.Now()
+			if !yield(consensus.Update{Synced: true, Rev: q.Rev}, nil) {
 				return nil
 			}
 		}
@@ -106,7 +108,8 @@ func (c *cluster) await(ctx context.Context, q *command.Query, patience time.Dur
 // heardReady needs f+1 hints, or a liar could keep every watch reading. c.mu is held.
 func (c *cluster) heardReady(l *link, id uint64) {
 	if w := c.waits[id]; w != nil {
-		if w.ready[l.key] = true; len(w.ready) >= c.enough() {
+		w.ready[l.key] = true
+		if len(w.ready) >= c.enough() {
 			delete(c.waits, id)
 			close(w.done)
 		}

@@ -44,7 +44,7 @@ func (e *Election) Keep(ctx context.Context, job func(context.Context, *Leadersh
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case !led && (isFinal(err) || r.Session() != nil && !r.Session().Valid()):
+		case !led && (isFinal(err) || (r.Session() != nil && !r.Session().Valid())):
 			return err // after a job it could be the job's own error, so the next campaign decides
 		case led && (err == nil || time.Since(began) >= healthyRun):
 			retry.Reset()

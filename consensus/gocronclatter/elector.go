@@ -67,7 +67,7 @@ func awaitLeader(ctx context.Context, el *election.Election) error {
 			if errors.Is(err, consensus.ErrCompacted) {
 				break
 			}
-			if err != nil || !leader.Vacant && len(leader.Value) > 0 {
+			if err != nil || (!leader.Vacant && len(leader.Value) > 0) {
 				return err
 			}
 		}

@@ -77,7 +77,7 @@ func (d *deletion) run(ctx context.Context) (int, error) {
 		more, err = d.deletePage(ctx)
 	}
 	switch {
-	case err == nil || d.count == 0 && d.unanswered == nil:
+	case err == nil || (d.count == 0 && d.unanswered == nil):
 		return d.count, err
 	case d.unanswered != nil:
 		err = d.unfinished(d.unanswered.Unwrap())

@@ -58,7 +58,8 @@ func (k *KV) resync(ctx context.Context, prefix string, o read, known mirror, de
 		}
 	}
 	for _, c := range append(known.difference(current, Rev(rev)), Change{Kind: Synced, Rev: Rev(rev)}) {
-		if c.Resynced = true; !deliver(c) {
+		c.Resynced = true
+		if !deliver(c) {
 			return nil
 		}
 	}

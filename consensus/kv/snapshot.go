@@ -44,7 +44,8 @@ func mergeItems[T any](items []*item[T], changes map[string]*item[T]) []*item[T]
 	merged := make([]*item[T], 0, len(items)+len(changes))
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		i, found := searchItems(items, key)
-		if merged, items = append(merged, items[:i]...), items[i:]; found {
+		merged, items = append(merged, items[:i]...), items[i:]
+		if found {
 			items = items[1:]
 		}
 		if it := changes[key]; it != nil {

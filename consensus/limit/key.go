@@ -55,7 +55,8 @@ func (l *Limiter) onKey(ctx context.Context, what string, action command.BucketA
 		return d.Result, nil
 	}
 	res, err := l.do(ctx, named, command.OpBucket, &c)
-	if session.OnRetry(err, finish); err != nil {
+	session.OnRetry(err, finish)
+	if err != nil {
 		return Result{}, l.failed(what, key, err)
 	}
 	return finish(res)

@@ -76,7 +76,7 @@ func (r *recorder) result(method string) (answer, error) {
 
 // interrupted reports whether the end of the context may have cut the handler short.
 func (r *recorder) interrupted() bool {
-	return ended(r.ctx.Context) && (r.Status == 0 || r.ctx.watched.Load() && !r.confirmed)
+	return ended(r.ctx.Context) && (r.Status == 0 || (r.ctx.watched.Load() && !r.confirmed))
 }
 
 // truncated reports whether the body is shorter than the handler declared.

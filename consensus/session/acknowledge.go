@@ -21,7 +21,8 @@ func (s *Session) acknowledgeIfIdle() {
 	s.mu.Lock()
 	b := &s.books
 	due := b.seq == b.atRenewal && b.received >= worthAcknowledging
-	if b.atRenewal = b.seq; due {
+	b.atRenewal = b.seq
+	if due {
 		b.received = 0
 	}
 	s.mu.Unlock()

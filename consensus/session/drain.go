@@ -98,7 +98,8 @@ func (d *drainer) awaitRunning(ctx context.Context) {
 		case <-d.Overdue:
 			d.Overdue = nil
 			for _, h := range d.leavers() {
-				if h.Abandon(); h.InHandler() {
+				h.Abandon()
+				if h.InHandler() {
 					h.Stop()
 				}
 			}

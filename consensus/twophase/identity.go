@@ -64,7 +64,7 @@ type ending struct {
 // the branch ended.
 func (c *Coordinator) verify(ctx context.Context, part string, e ending) error {
 	s, isSQL := sqlOf(c.parts[part])
-	if e.identity == "" || !isSQL && !e.commit {
+	if e.identity == "" || (!isSQL && !e.commit) {
 		return nil
 	}
 	err := c.call(ctx, part, func() error {

@@ -152,7 +152,8 @@ func (p *SQL) finish(ctx context.Context, command string, id ID) error {
 	if h.conn != nil {
 		stop := h.conn.watch(ctx)
 		err := on(h.conn)
-		if stop(); err == nil {
+		stop()
+		if err == nil {
 			h.conn.release(ctx)
 			return nil
 		}

@@ -52,7 +52,8 @@ func (c *connection) watch(ctx context.Context) (stop func()) {
 		}
 	})
 	return func() {
-		if cancel(); !prevent() {
+		cancel()
+		if !prevent() {
 			<-done
 		}
 	}

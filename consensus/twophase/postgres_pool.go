@@ -153,12 +153,14 @@ func (p *finishingPool) with(ctx context.Context, fn func(*connection) error) er
 		}
 		stop := c.watch(ctx)
 		err = fn(c)
-		if stop(); err == nil || refused(err) {
+		stop()
+		if err == nil || refused(err) {
 			p.put(ctx, c)
 			return err
 		}
 		// After a mismatch the next connection may lead to the right server, but the pool is not emptied for it.
-		if c.discard(); stale == 0 || ctx.Err() != nil || errors.Is(err, errMismatch) {
+		c.discard()
+		if stale == 0 || ctx.Err() != nil || errors.Is(err, errMismatch) {
 			return err
 		}
 	}

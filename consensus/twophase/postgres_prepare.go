@@ -70,7 +70,8 @@ func (p *SQL) vote(ctx context.Context, c *connection, b *branch, query string) 
 	}
 	b.sent = true
 	err = c.exec(ctx, beforePrepare+"PREPARE TRANSACTION '"+string(b.id)+"'")
-	if b.absent = refused(err); err == nil {
+	b.absent = refused(err)
+	if err == nil {
 		b.identity = o.String()
 	} else if slots, _ := c.setting(ctx, "max_prepared_transactions"); slots == "0" {
 		return fmt.Errorf("%w: %w", ErrDisabled, err)
@@ -92,10 +93,12 @@ func (p *SQL) begin(ctx context.Context, id ID) (*connection, string, error) {
 		if err == nil {
 			err = c.exec(ctx, statements)
 		}
-		if stop(); err == nil {
+		stop()
+		if err == nil {
 			return c, query, nil
 		}
-		if c.discard(); stale == 0 || ctx.Err() != nil || refused(err) {
+		c.discard()
+		if stale == 0 || ctx.Err() != nil || refused(err) {
 			return nil, "", err
 		}
 	}

@@ -96,7 +96,7 @@ func (e ending) judge(was, now observation, state string) error {
 	missed := promoted && now.replayed != 0 && now.replayed < was.position
 	// The replay position is that of the promotion only until the next restart or failover.
 	received := was.position != 0 && now.replayed != 0 && now.timeline == was.timeline+1 && now.started <= was.now
-	certain := !promoted || !missed && (received || was.synchronous)
+	certain := !promoted || (!missed && (received || was.synchronous))
 	switch {
 	case state == xactPrepared:
 		return errors.New("the branch is still prepared")

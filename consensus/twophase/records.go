@@ -80,7 +80,7 @@ func (r records) read(ctx context.Context) (map[string]record, error) {
 			continue
 		}
 		rec := record{rev: e.Rev}
-		if json.Unmarshal(e.Value, &rec) != nil || rec.State != StateOpen && rec.State != StateCommit {
+		if json.Unmarshal(e.Value, &rec) != nil || (rec.State != StateOpen && rec.State != StateCommit) {
 			rec = record{State: StateUnknown}
 		}
 		all[e.Key[len(r.dir):]] = rec

@@ -56,7 +56,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			return nil
 		case errors.Is(err, errHandOver):
 			limit = longPatience
-		case errors.Is(err, consensus.ErrClosed) || !errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown):
+		case errors.Is(err, consensus.ErrClosed) || (!errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown)):
 			return c.wrap(err)
 		case warned.Allow("", time.Minute):
 			c.logger().Warn("twophase: this node cannot campaign to be the recoverer, and keeps trying", "err", display.Text(err.Error()))
@@ -179,7 +179,8 @@ func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
 				next.finished[b.transaction], next.found[b.transaction] = next.records[b.transaction].State == StateCommit, true
 				continue
 			}
-			if d.Err = last.doubts[b.id].Err; d.Err == "" && ctx.Err() == nil {
+			d.Err = last.doubts[b.id].Err
+			if d.Err == "" && ctx.Err() == nil {
 				d.Err = errorText(err)
 				r.log.Warn("twophase: recovery cannot finish a branch", "participant", display.Name(part), "branch", string(b.id), "err", d.Err)
 			}
@@ -225,7 +226,8 @@ func (r *recoverer) verifyFinished(ctx context.Context, part string, last, next 
 		if why, ok := errors.AsType[heuristicError](err); ok && r.noteLoss(call, transaction, part, why) == nil {
 			continue
 		}
-		if next.unverified = cmp.Or(next.unverified, last.unverified); next.unverified == "" && ctx.Err() == nil {
+		next.unverified = cmp.Or(next.unverified, last.unverified)
+		if next.unverified == "" && ctx.Err() == nil {
 			next.unverified = errorText(err)
 			r.log.Warn("twophase: recovery cannot confirm a commit and keeps its record", "participant", display.Name(part), "transaction", transaction, "err", next.unverified)
 		}

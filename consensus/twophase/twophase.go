@@ -235,5 +235,5 @@ func checkName(kind, name string) error {
 // isNil also detects a nil pointer inside an interface.
 func isNil(x any) bool {
 	v := reflect.ValueOf(x)
-	return x == nil || v.Kind() == reflect.Pointer && v.IsNil()
+	return x == nil || (v.Kind() == reflect.Pointer && v.IsNil())
 }

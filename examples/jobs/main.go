@@ -38,7 +38,7 @@ func run(ctx context.Context, args []string, server web, w worker) error {
 	if len(args) == 0 {
 		return runBoth(ctx, server, w)
 	}
-	if len(args) > 1 || args[0] != "web" && args[0] != "worker" {
+	if len(args) > 1 || (args[0] != "web" && args[0] != "worker") {
 		return fmt.Errorf("unexpected arguments %q; usage: jobs [flags] [web | worker]", args)
 	}
 	cfg, err := node.ConfigFromEnv()

@@ -58,7 +58,8 @@ func (r Redlock) each(f func(NXLock) error) (succeeded int, err error) {
 	errs := make([]error, len(r.Servers))
 	var wg sync.WaitGroup
 	for i, keys := range r.Servers {
-		if errs[i] = errUnreachable; keys != nil {
+		errs[i] = errUnreachable
+		if keys != nil {
 			wg.Go(func() { errs[i] = f(NXLock{keys, r.Name}) })
 		}
 	}

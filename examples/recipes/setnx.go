@@ -41,7 +41,7 @@ func (l NXLock) set(ctx context.Context, value string, ttl time.Duration) error 
 func (l NXLock) Unlock(ctx context.Context, value string) error {
 	_, err := l.Keys.Txn(ctx, func(tx *kv.Tx) error {
 		e, err := tx.Get(l.Name)
-		if errors.Is(err, kv.ErrNotFound) || err == nil && string(e.Value) != value {
+		if errors.Is(err, kv.ErrNotFound) || (err == nil && string(e.Value) != value) {
 			return ErrNotHeld
 		}
 		if err == nil {

@@ -55,7 +55,8 @@ func (u *Unchecked) atStake(peer transport.Identity, what string, req []byte) (n
 	if c == nil {
 		return permit.Peer{}, "", ""
 	}
-	if needs, _ = permit.Call(what, req); needs.Exposes == permit.Nothing { // a handler refuses what is malformed
+	needs, _ = permit.Call(what, req)
+	if needs.Exposes == permit.Nothing { // a handler refuses what is malformed
 		return needs, "", ""
 	}
 	leader, members := c.Raft()

@@ -27,7 +27,8 @@ func Seeds(lists ...string) (seeds []string) {
 				break
 			}
 			var seed string
-			if seed, rest = cutSeed(rest); seed != "" {
+			seed, rest = cutSeed(rest)
+			if seed != "" {
 				seeds = append(seeds, seed)
 			}
 		}
@@ -97,5 +98,5 @@ func cutPath(s string) (path, rest string) {
 
 func looksLikeSeed(word string) bool {
 	_, _, err := HostPort(withoutListEnd(word))
-	return scheme.MatchString(word) || err == nil && !strings.ContainsAny(word, `/\`)
+	return scheme.MatchString(word) || (err == nil && !strings.ContainsAny(word, `/\`))
 }

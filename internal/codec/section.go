@@ -50,7 +50,8 @@ func (c *Coder) readSection(tag uint8, tagged bool, fields func(*Coder)) {
 	if tagged && body.Remaining() > 0 {
 		body.Fail(fmt.Sprintf("%d unread bytes in section %d", body.Remaining(), tag))
 	}
-	if body.Skip(); c.Err == nil {
+	body.Skip()
+	if c.Err == nil {
 		c.Err = body.Err
 	}
 }
@@ -60,7 +61,8 @@ func (c *Coder) readSection(tag uint8, tagged bool, fields func(*Coder)) {
 func (c *Coder) Cut(n uint64) *Coder {
 	have := min(n, uint64(len(c.Buf)))
 	part := &Coder{Buf: c.Buf[:have:have], Reading: true, Shift: c.Shift, Version: c.Version, thirdRelease: c.thirdRelease, zeros: c.zeros}
-	if c.Buf = c.Buf[have:]; n > have {
+	c.Buf = c.Buf[have:]
+	if n > have {
 		part.Stream = &Stream{Reader: c.Stream.Reader, Left: n - have, step: c.Stream.step}
 		c.Stream.Left -= n - have
 	}

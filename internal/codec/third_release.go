@@ -39,7 +39,8 @@ func (c *Coder) ThirdReleaseElement(e interface{ Fields(*Coder) }) {
 		c.Bytes(&one)
 		rest := c.Buf
 		c.Buf = one // the stream stays attached
-		if e.Fields(c); c.Err == nil {
+		e.Fields(c)
+		if c.Err == nil {
 			c.Buf = rest
 		}
 	}

@@ -70,7 +70,8 @@ func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]by
 	v.emit = func(b []byte) error { measured += int64(len(b)); return write(nil) }
 	for _, t := range v.tables {
 		before := measured + int64(len(k.Buf))
-		if t.write(k); k.Err != nil {
+		t.write(k)
+		if k.Err != nil {
 			return k.Err
 		}
 		length := v.Head[t.length:]
@@ -82,21 +83,24 @@ func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]by
 
 	v.lastPass = true
 	v.emit = func(b []byte) error {
-		if left -= int64(len(b)); left < 0 {
+		left -= int64(len(b))
+		if left < 0 {
 			return ErrViewChanged
 		}
 		return write(b)
 	}
 	at := 0
 	for _, t := range v.tables {
-		if k.Raw(v.Head[at:t.at]); k.Err != nil {
+		k.Raw(v.Head[at:t.at])
+		if k.Err != nil {
 			return k.Err
 		}
 		t.write(k)
 		at = t.at
 	}
 	k.Raw(v.Head[at:])
-	if k.flush(); k.Err == nil && left != 0 {
+	k.flush()
+	if k.Err == nil && left != 0 {
 		return ErrViewChanged
 	}
 	return k.Err
@@ -129,7 +133,8 @@ func (k *Coder) Defer(write func(*Coder)) {
 // Yield lets entries be applied if the lock was held for long enough. It reports whether to go on.
 func (k *Coder) Yield() bool {
 	if v := k.View; v != nil {
-		if v.records++; v.records >= v.SliceRecords || len(k.Buf) >= sliceBytes {
+		v.records++
+		if v.records >= v.SliceRecords || len(k.Buf) >= sliceBytes {
 			k.flush()
 		}
 	}

@@ -34,7 +34,8 @@ func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		one, key := k.NextElement(), []byte(nil)
 		whole := one
-		if one.Bytes(&key); string(key) <= s.after && len(changed) == i {
+		one.Bytes(&key)
+		if string(key) <= s.after && len(changed) == i {
 			var e KeyEntry
 			e.Fields(&whole)
 			e.Value = append([]byte(nil), e.Value...) // the page may have nothing else worth keeping
@@ -53,7 +54,8 @@ func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
 	var gone []KeyEntry
 	codec.List(k, &gone)
 	k.String(&after)
-	if k.Bool(&more); k.Err != nil {
+	k.Bool(&more)
+	if k.Err != nil {
 		return "", false, k.Err
 	}
 

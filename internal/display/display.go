@@ -74,7 +74,7 @@ func JSON(doc []byte) []byte {
 // unsafe reports whether r is a control character, a line or paragraph separator, or overrides the
 // direction of text. Joiners and direction marks are part of ordinary writing and are safe.
 func unsafe(r rune) bool {
-	return unicode.IsControl(r) || '\u2028' <= r && r <= '\u202e' || '\u2066' <= r && r <= '\u2069'
+	return unicode.IsControl(r) || ('\u2028' <= r && r <= '\u202e') || ('\u2066' <= r && r <= '\u2069')
 }
 
 func escape(s string) string {
@@ -85,7 +85,7 @@ func escape(s string) string {
 	for s != "" {
 		r, size := utf8.DecodeRuneInString(s)
 		char := s[:size]
-		if unsafe(r) || r == utf8.RuneError && size == 1 {
+		if unsafe(r) || (r == utf8.RuneError && size == 1) {
 			char = strings.Trim(strconv.Quote(char), `"`)
 		}
 		b.WriteString(char)

@@ -116,7 +116,8 @@ func (e *Evidence) missingMember(voters []Report) string {
 	var remembered []Process
 	best := bestSource(voters)
 	for _, r := range voters {
-		if remembered = append(remembered, r.Known...); r.Source == best {
+		remembered = append(remembered, r.Known...)
+		if r.Source == best {
 			remembered = append(remembered, r.Members...)
 		}
 	}

@@ -81,7 +81,8 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 		Hash: func(state any) uint64 { return maphash.Comparable(seed, state.(searchState[S])) },
 		Step: func(state, call, _ any) (bool, any) {
 			s, c := state.(searchState[S]), call.(searchCall[C, R])
-			if steps++; steps > maxSteps || c.after >= 0 && s.placed[c.after] == 0 {
+			steps++
+			if steps > maxSteps || (c.after >= 0 && s.placed[c.after] == 0) {
 				return false, state
 			}
 			next, ok := step(s.state, c.call, c.got)

@@ -64,7 +64,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	l.mu.Lock()
 	if len(l.conns) >= l.limits.Conns {
 		victim = l.removeFirst(func(a, b *conn) bool {
-			return l.hosts[a.host] > l.hosts[b.host] || l.hosts[a.host] == l.hosts[b.host] && a.used < b.used
+			return l.hosts[a.host] > l.hosts[b.host] || (l.hosts[a.host] == l.hosts[b.host] && a.used < b.used)
 		})
 	}
 	l.clock++
@@ -93,7 +93,8 @@ func (l *Listener) remove(c *conn) {
 	}
 	delete(l.conns, c)
 	l.bytes, c.bytes = l.bytes-c.bytes, 0
-	if l.hosts[c.host]--; l.hosts[c.host] == 0 {
+	l.hosts[c.host]--
+	if l.hosts[c.host] == 0 {
 		delete(l.hosts, c.host)
 	}
 }

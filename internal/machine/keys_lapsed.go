@@ -42,7 +42,8 @@ func (l *lapse) has(r *record) bool {
 	if l == nil {
 		return false
 	}
-	return r.Due != 0 && (r.Real && r.Due <= l.now || !r.Real && r.Due <= l.clock) || r.Session != 0 && l.ended.byID[r.Session] != nil
+	expired := r.Due != 0 && ((r.Real && r.Due <= l.now) || (!r.Real && r.Due <= l.clock))
+	return expired || (r.Session != 0 && l.ended.byID[r.Session] != nil)
 }
 
 // mayCover reports whether a key with a prefix may have lapsed. Below version 3 it is exact only for
@@ -57,7 +58,7 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 	}
 	for _, s := range l.ended.turns {
 		for r := range t.owned.From(uint64(s.ID), prefix) {
-			found = found || r.Rank == uint64(s.ID) && strings.HasPrefix(r.Key, prefix)
+			found = found || (r.Rank == uint64(s.ID) && strings.HasPrefix(r.Key, prefix))
 			break
 		}
 	}

@@ -53,7 +53,8 @@ func inIncarnation(incarnation uint64, r command.Rev) command.Rev {
 }
 
 func (m *Machine) floorFields(k *codec.Coder) {
-	if k.Uint64(&m.Floor); m.Floor>>(command.CounterBits-1) != 0 {
+	k.Uint64(&m.Floor)
+	if m.Floor>>(command.CounterBits-1) != 0 {
 		k.Fail("the floor of the incarnation is too high")
 	}
 }

@@ -53,7 +53,8 @@ func panicStack() string {
 	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers[:])])
 	for more := true; more; {
 		var f runtime.Frame
-		if f, more = frames.Next(); f.Function == "runtime.gopanic" {
+		f, more = frames.Next()
+		if f.Function == "runtime.gopanic" {
 			lines = nil // the frames so far are those of the deferred call
 		} else if !strings.HasPrefix(f.Function, "runtime.") {
 			lines = append(lines, fmt.Sprintf("%s %s:%d", path.Base(f.Function), path.Base(f.File), f.Line))

@@ -41,7 +41,7 @@ func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	r := &m.Real
 	// Between two terms a step forward cannot be told from an outage.
 	step := table.SubWall(s.Wall, table.AddWall(m.wall, s.Clock-m.clock))
-	if step < -command.WallTolerance || step > command.WallTolerance && term == r.Term {
+	if step < -command.WallTolerance || (step > command.WallTolerance && term == r.Term) {
 		jump = step
 		r.Jumps++
 	}

@@ -23,7 +23,7 @@ func (t *keys) readRange(q *command.Query, lapsed *lapse, now command.Rev) comma
 		return !p.More
 	}
 	end := keytable.PrefixEnd(q.Name)
-	if end == "" || q.After != "" && q.After < end {
+	if end == "" || (q.After != "" && q.After < end) {
 		end = q.After
 	}
 	switch {

@@ -121,7 +121,7 @@ func (t *sessions) due(a *apply) {
 // cleanUp gives an ended session one turn, whose first record is paid for. It reports whether nothing is left.
 func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 	n := 0
-	more := func() bool { n++; return n == 1 || n <= cleanupTurn && a.Spend(table.WorkCleanup) }
+	more := func() bool { n++; return n == 1 || (n <= cleanupTurn && a.Spend(table.WorkCleanup)) }
 	if s.runs == nil {
 		s.runs = m.fences.Runs(s.ID)
 	}

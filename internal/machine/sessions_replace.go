@@ -38,7 +38,8 @@ func (t *sessions) replaceAll(a *apply) {
 
 func (t *sessions) replaceNext(a *apply, o *origin) {
 	s := o.sessions[o.former[0]]
-	if o.former = o.former[1:]; len(o.former) == 0 {
+	o.former = o.former[1:]
+	if len(o.former) == 0 {
 		t.forgetFormer(o)
 	}
 	if s != nil {
@@ -53,7 +54,8 @@ func (t *sessions) replaceOne(a *apply, s *session) {
 	}
 	s.BeforeWrite()
 	t.detach(s)
-	if s.origin = 0; s.seal != "" {
+	s.origin = 0
+	if s.seal != "" {
 		s.vacate(a)
 	} else {
 		t.close(a, s, &command.CloseSession{Lost: true})
@@ -77,7 +79,8 @@ func (t *sessions) restartFields(k *codec.Coder) {
 		}
 		k.Uint64(&stored.id)
 		k.Uint64(&stored.boot)
-		if codec.Uint64s(k, &stored.former); !k.Reading {
+		codec.Uint64s(k, &stored.former)
+		if !k.Reading {
 			continue
 		}
 		o := t.origins[stored.id]
@@ -93,5 +96,5 @@ func (t *sessions) restartFields(k *codec.Coder) {
 // checkBoot reports whether a session is of its directory's boot, or is yet to be replaced.
 func (o *origin) checkBoot(s *session) bool {
 	_, listed := slices.BinarySearch(o.former, s.ID)
-	return o.boot == s.OpenedBy.Boot || o.boot > s.OpenedBy.Boot && listed
+	return o.boot == s.OpenedBy.Boot || (o.boot > s.OpenedBy.Boot && listed)
 }

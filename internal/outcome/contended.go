@@ -41,7 +41,7 @@ func (c *Conflicts) Waited(from, until time.Time) { c.spent += max(until.Sub(fro
 // happened, no quorum is known to be missing, and conflicts took most of the time: a node needs a while
 // to notice that it is cut off. what names the call.
 func (c *Conflicts) Explain(ctx context.Context, what string, err error) error {
-	if c.Count == 0 || ctx.Err() == nil || !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) {
+	if c.Count == 0 || ctx.Err() == nil || (!errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown)) {
 		return err
 	}
 	ended, ok := errors.AsType[*endedError](err)

@@ -18,7 +18,7 @@ func IsTableName(s string) bool { return tableName.MatchString(s) }
 func Escape(s string) string {
 	var b strings.Builder
 	for _, c := range []byte(s) {
-		if 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || strings.IndexByte("._/-", c) >= 0 {
+		if ('a' <= c && c <= 'z') || ('0' <= c && c <= '9') || strings.IndexByte("._/-", c) >= 0 {
 			b.WriteByte(c)
 		} else {
 			fmt.Fprintf(&b, "%%%02x", c)

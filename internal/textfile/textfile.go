@@ -124,7 +124,7 @@ func looksLikeUTF16(file []byte, order binary.ByteOrder) bool {
 func decodeUTF16(file []byte, order binary.ByteOrder) (string, error) {
 	// Appended ASCII decodes without error, as characters whose two bytes are both printable. Real text
 	// has no long run of them.
-	printable := func(b byte) bool { return b >= ' ' && b <= '~' || b == '\r' || b == '\n' }
+	printable := func(b byte) bool { return (b >= ' ' && b <= '~') || b == '\r' || b == '\n' }
 	var units []uint16
 	run := 0
 	for unit := range slices.Chunk(file, 2) {

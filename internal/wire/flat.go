@@ -58,7 +58,7 @@ func FlatOf(t reflect.Type) *Flat {
 // isFlatValue accepts only predeclared types, because a named one may have an encoding of its own.
 func isFlatValue(t reflect.Type) bool {
 	k := t.Kind()
-	return t.PkgPath() == "" && (k >= reflect.Bool && k <= reflect.Uint64 || k == reflect.Float64 || k == reflect.String)
+	return t.PkgPath() == "" && ((k >= reflect.Bool && k <= reflect.Uint64) || k == reflect.Float64 || k == reflect.String)
 }
 
 func (f *Flat) field(v reflect.Value, field flatField) reflect.Value {
@@ -153,7 +153,8 @@ func (f *Flat) Unmarshal(b []byte, v reflect.Value) bool {
 			return false
 		}
 		from := w.rest[len(field.key):]
-		if w.rest = from; w.value() != nil || !setFlat(f.field(v, field), from[:len(from)-len(w.rest)]) {
+		w.rest = from
+		if w.value() != nil || !setFlat(f.field(v, field), from[:len(from)-len(w.rest)]) {
 			return false
 		}
 	}
@@ -171,7 +172,7 @@ func setFlat(v reflect.Value, value []byte) bool {
 		v.SetBool(c == msgpcode.True)
 	case c == msgpcode.Double && v.CanFloat():
 		v.SetFloat(math.Float64frombits(binary.BigEndian.Uint64(value[1:])))
-	case msgpcode.IsFixedNum(c) || c >= msgpcode.Uint8 && c <= msgpcode.Int64:
+	case msgpcode.IsFixedNum(c) || (c >= msgpcode.Uint8 && c <= msgpcode.Int64):
 		switch n, negative := integer(value); {
 		case v.CanInt() && negative == (int64(n) < 0) && !v.OverflowInt(int64(n)):
 			v.SetInt(int64(n))

@@ -104,7 +104,8 @@ func (c *converter) value(doc []byte) error {
 
 func (c *converter) items(doc []byte) error {
 	for _, item := range rawjson.Items(doc) {
-		if c.budget--; c.budget < 0 {
+		c.budget--
+		if c.budget < 0 {
 			return fmt.Errorf("it has more than %d elements: %w", MaxElements, ErrTooLarge)
 		}
 		if err := c.value(item); err != nil {

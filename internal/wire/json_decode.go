@@ -97,7 +97,7 @@ func (r *jsonReader) readText(doc []byte, v reflect.Value, base64 bool) error {
 	switch {
 	case ownsJSON && !hasGoNames(doc, t):
 	case ownsJSON, ownsMsgpack && t.Kind() == reflect.Slice, // such as msgpack.RawMessage
-		ambiguous && (t.Kind() == reflect.Interface || isBytes(t) && !base64):
+		ambiguous && (t.Kind() == reflect.Interface || (isBytes(t) && !base64)):
 		if r.readConverted(doc, v) == nil {
 			return nil
 		}
@@ -264,7 +264,7 @@ func findField(t reflect.Type, key string) (f reflect.StructField, found bool) {
 	i := jsonField(all, key)
 	if i < 0 {
 		i = slices.IndexFunc(all, func(f reflect.StructField) bool {
-			return isCalled(f, key) || f.Index == nil && strings.EqualFold(f.Name, key)
+			return isCalled(f, key) || (f.Index == nil && strings.EqualFold(f.Name, key))
 		})
 	}
 	if i < 0 {
@@ -285,10 +285,12 @@ func depthOf(f reflect.StructField) int {
 func allFields(t reflect.Type, path []int, hidden bool) (all []reflect.StructField) {
 	for f := range exported(t) {
 		inner, hide := append(slices.Clone(path), f.Index...), hidden || f.Tag.Get("json") == "-"
-		if f.Index = inner; hide {
+		f.Index = inner
+		if hide {
 			f.Index = nil
 		}
-		if all = append(all, f); embedded(f) != nil {
+		all = append(all, f)
+		if embedded(f) != nil {
 			all = append(all, allFields(embedded(f), inner, hide)...)
 		}
 	}

@@ -24,7 +24,8 @@ func hasAmbiguousValues(t reflect.Type, outer ...reflect.Type) bool {
 	if slices.Contains(outer, t) || hasUnmarshalJSON(t) || way(t, 1) >= 0 {
 		return false
 	}
-	switch outer = append(outer, t); t.Kind() {
+	outer = append(outer, t)
+	switch t.Kind() {
 	case reflect.Interface:
 		return true
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:

@@ -33,7 +33,9 @@ func asGoPayload(doc []byte, t reflect.Type) (b []byte, doubt Doubt, ok bool) {
 	}
 	// Fields are missing if the reader's type has more than the producer's. More often a person has left
 	// them out, so such a document needs stronger signs.
-	ok = !r.partial || r.signs.spelling && r.signs.quoted || r.signs.kind && new(jsonReader).readText(doc, reflect.New(t).Elem(), false) != nil
+	twoSigns := r.signs.spelling && r.signs.quoted
+	unreadableAsJSON := func() bool { return r.signs.kind && new(jsonReader).readText(doc, reflect.New(t).Elem(), false) != nil }
+	ok = !r.partial || twoSigns || unreadableAsJSON()
 	return r.out.Bytes(), r.doubt, ok && Unmarshal(r.out.Bytes(), reflect.New(t).Interface()) == nil
 }
 

@@ -34,7 +34,8 @@ func (r *restorer) restore(doc []byte, t reflect.Type) bool {
 	for i := 0; i < MaxDepth && t.Kind() == reflect.Pointer; i++ {
 		t = t.Elem()
 	}
-	switch r.budget--; {
+	r.budget--
+	switch {
 	case r.budget < -1: // the outermost value is not an element
 		return false
 	case doc[0] == 'n':
@@ -45,7 +46,7 @@ func (r *restorer) restore(doc []byte, t reflect.Type) bool {
 	start, before := r.out.Len(), r.signs
 	plain, ok := r.write(doc, t)
 	r.signs.spelling = r.signs.spelling || r.Tagged
-	if !ok || plain && !hasUnmarshalJSON(t) {
+	if !ok || (plain && !hasUnmarshalJSON(t)) {
 		return ok
 	}
 	r.doubt.noteMethod(t)
@@ -78,7 +79,7 @@ func (r *restorer) write(doc []byte, t reflect.Type) (plain, ok bool) {
 	case kind >= reflect.Int && kind <= reflect.Uint64 && number:
 		return true, r.wholeNumber(doc)
 	default:
-		plain = kind == reflect.String && doc[0] == '"' || kind == reflect.Bool && jsonKind(doc) == 't' || kind == reflect.Interface && t.NumMethod() == 0
+		plain = (kind == reflect.String && doc[0] == '"') || (kind == reflect.Bool && jsonKind(doc) == 't') || (kind == reflect.Interface && t.NumMethod() == 0)
 	}
 	return plain, r.value(doc) == nil
 }
@@ -125,7 +126,7 @@ func (r *restorer) members(doc []byte, l *structLayout) bool {
 		key := rawjson.Unquote(quoted)
 		f, found := l.fields[key]
 		neverNil := len(l.zero[key]) > 0 && l.zero[key][0] != msgpcode.Nil
-		if !found || seen[key] || value[0] == 'n' && neverNil || r.EncodeString(key) != nil {
+		if !found || seen[key] || (value[0] == 'n' && neverNil) || r.EncodeString(key) != nil {
 			return false
 		}
 		start, before := r.out.Len(), r.doubt

@@ -94,7 +94,8 @@ func JSONText(b []byte) (doc []byte, ok bool) {
 		return nil, false
 	}
 	var err error
-	switch doc = b[JSONTextOverhead:]; string(b[6:JSONTextOverhead]) {
+	doc = b[JSONTextOverhead:]
+	switch string(b[6:JSONTextOverhead]) {
 	case plainText:
 	case deflatedText:
 		if doc, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(doc)), maxJSONText+1)); err != nil || len(doc) > maxJSONText {

@@ -68,7 +68,7 @@ func ReadPayload(b []byte, v any) (Doubt, error) {
 		return Doubt{}, Unmarshal(b, v)
 	}
 	// A bare string has no mark, but Marshal writes the types with a text form as bytes.
-	fromJSON := markedJSON(b) && way(t, 1) < 0 || msgpcode.IsString(b[0]) && way(t, 1) > wayMsgpack && t.Elem().Kind() != reflect.String
+	fromJSON := (markedJSON(b) && way(t, 1) < 0) || (msgpcode.IsString(b[0]) && way(t, 1) > wayMsgpack && t.Elem().Kind() != reflect.String)
 	if fromJSON && Check(b, MaxElements) == nil {
 		var r jsonReader
 		if err := r.adaptJSON(b, v); err != nil {
@@ -235,7 +235,7 @@ func jsonField(all []reflect.StructField, key string) int {
 // string, as for a []byte, JSON goes first if there is a tag or the type has a text form.
 func (a *adapter) scalar(b []byte, t reflect.Type, tag string) error {
 	err := Unmarshal(b, reflect.New(t).Interface())
-	if a.fromJSON && (err != nil || msgpcode.IsString(b[0]) && (tag != "" || hasUnmarshalText(t))) {
+	if a.fromJSON && (err != nil || (msgpcode.IsString(b[0]) && (tag != "" || hasUnmarshalText(t)))) {
 		if converted, ok := viaJSON(b, t, strings.Contains(tag, ",string")); ok {
 			a.out, a.usedJSON = append(a.out, converted...), a.usedJSON || err != nil
 			return nil

@@ -79,7 +79,7 @@ func membersByKey(v reflect.Value) map[string]reflect.Value {
 	} else if v.Kind() == reflect.Struct {
 		for _, f := range reflect.VisibleFields(v.Type()) {
 			name, _, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
-			if name == "-" || !f.IsExported() && !f.Anonymous {
+			if name == "-" || (!f.IsExported() && !f.Anonymous) {
 				continue
 			}
 			member, err := v.FieldByIndexErr(f.Index)

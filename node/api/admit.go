@@ -141,7 +141,8 @@ func (in *inbound) admit() error {
 
 // decode spares a large message the copies that Connect would make; see requestOf.
 func (in *inbound) decode(message []byte, isJSON bool) (err error) {
-	if in.c.decoded = in.rt.request.New().Interface(); isJSON {
+	in.c.decoded = in.rt.request.New().Interface()
+	if isJSON {
 		err = jsonCodec("json").Unmarshal(message, in.c.decoded)
 	} else {
 		err = proto.Unmarshal(message, in.c.decoded)
@@ -285,7 +286,8 @@ func (in *inbound) readToEnd() (message []byte, err error) {
 		if _, err := buf.ReadFrom(io.LimitReader(in.r.Body, int64(limit+1-len(message)))); err != nil {
 			return nil, unreadable(err)
 		}
-		switch message = buf.Bytes(); {
+		message = buf.Bytes()
+		switch {
 		case len(message) <= limit:
 			return message, nil
 		case limit == maxMessage:

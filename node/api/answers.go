@@ -41,7 +41,8 @@ func (w timedWriter) Write(b []byte) (written int, err error) {
 	for chunk := range slices.Chunk(b, writeChunk) {
 		w.setDeadline(time.Now().Add(writeTimeout))
 		n, err := w.ResponseWriter.Write(chunk)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}
@@ -126,7 +127,7 @@ func readWithin[Res any](ctx context.Context, s *share, read func() (res *Res, s
 	for {
 		res, size, err := read()
 		// A result that has grown a little since its wait is not worth another one.
-		if err != nil || res != nil && (s.try(size) || size <= s.held+s.held/4) {
+		if err != nil || (res != nil && (s.try(size) || size <= s.held+s.held/4)) {
 			return res, err
 		}
 		if err := s.await(ctx, size); err != nil {

@@ -112,7 +112,8 @@ func addTo(counts *map[string]int, caller string, n int) {
 	if *counts == nil {
 		*counts = map[string]int{}
 	}
-	if (*counts)[caller] += n; (*counts)[caller] == 0 {
+	(*counts)[caller] += n
+	if (*counts)[caller] == 0 {
 		delete(*counts, caller)
 	}
 }
@@ -172,11 +173,12 @@ func (s *share) try(size int) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if more > 0 && (b.queued[s.caller.Name] > 0 && !b.unordered || !b.fits(s.caller.Name, more)) {
+	if more > 0 && ((b.queued[s.caller.Name] > 0 && !b.unordered) || !b.fits(s.caller.Name, more)) {
 		return false
 	}
 	b.add(s.caller.Name, more)
-	if s.held += more; more < 0 {
+	s.held += more
+	if more < 0 {
 		b.serveWaiting()
 	}
 	return true

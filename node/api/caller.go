@@ -86,7 +86,7 @@ func (c *caller) shouldReconnect() bool {
 
 func isLocal(addr net.Addr) bool {
 	tcp, ok := addr.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback() || addr.Network() == "unix"
+	return (ok && tcp.IP.IsLoopback()) || addr.Network() == "unix"
 }
 
 func overUnixSocket(r *http.Request) bool {

@@ -119,11 +119,13 @@ func (s *callerSession) begin(ctx context.Context, req request) (*grantEntry, gr
 	if len(t.live) >= maxGrants {
 		return nil, nil, refuse(errCallerLimit, "the session has %d holds, tasks and registrations", maxGrants)
 	}
-	if t.issued++; t.live == nil {
+	t.issued++
+	if t.live == nil {
 		t.live, t.byRequest = map[string]*grantEntry{}, map[string]*grantEntry{}
 	}
 	e := &grantEntry{id: s.id + "/" + strconv.FormatUint(t.issued, 10), requestID: requestID, digest: sum, decided: make(chan struct{})}
-	if t.live[e.id] = e; requestID != "" {
+	t.live[e.id] = e
+	if requestID != "" {
 		t.byRequest[requestID] = e
 	}
 	return e, nil, nil

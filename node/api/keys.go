@@ -56,7 +56,7 @@ func (h *Handler) deletePrefix(ctx context.Context, c *caller, req *pb.DeletePre
 		return nil, err
 	}
 	deleted, err := h.keys.DeletePrefix(ctx, req.Prefix, opts...)
-	if errors.Is(err, consensus.ErrUnknown) || err != nil && deleted > 0 {
+	if errors.Is(err, consensus.ErrUnknown) || (err != nil && deleted > 0) {
 		return nil, refuse(consensus.ErrUnknown, "at least %d keys are deleted, so repeat the call for the rest: %v", deleted, cmp.Or(context.Cause(ctx), err))
 	}
 	return &pb.DeletePrefixResponse{Deleted: uint32(deleted)}, guardError(err)

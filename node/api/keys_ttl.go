@@ -29,7 +29,8 @@ func (h *Handler) touch(ctx context.Context, c *caller, req *pb.TouchRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if opts = append(opts, kv.TTL(fromMillis(req.TtlMs))); req.IfRevision != nil {
+	opts = append(opts, kv.TTL(fromMillis(req.TtlMs)))
+	if req.IfRevision != nil {
 		if err := h.authorize(c, 0, reading(permit.Key, req.Key)); err != nil {
 			return nil, err
 		}

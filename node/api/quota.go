@@ -57,7 +57,8 @@ func (q *quotas) release(a account, c class) {
 	u := q.used[a]
 	u[c]--
 	q.total[c]--
-	if q.used[a] = u; u == (usage{}) {
+	q.used[a] = u
+	if u == (usage{}) {
 		delete(q.used, a)
 	}
 }

@@ -234,7 +234,8 @@ func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest, asText bool)
 			return nil, err
 		}
 	}
-	if r.finished, r.settle = sum, r.task.Ack; failure != nil {
+	r.finished, r.settle = sum, r.task.Ack
+	if failure != nil {
 		r.settle = func(ctx context.Context) error { return r.task.Nack(ctx, failure) }
 	}
 	close(r.decided)

@@ -97,13 +97,13 @@ func (h *Handler) healthCheck(c *caller, req *pb.RegisterServiceRequest_Check) (
 		check = service.TCP(req.GetTcp())
 	}
 	ip := hostIP(host)
-	allowed := c.Name == "" && ip.IsLoopback() || slices.ContainsFunc(h.cfg.CheckNetworks, func(p netip.Prefix) bool { return p.Contains(ip) })
+	allowed := (c.Name == "" && ip.IsLoopback()) || slices.ContainsFunc(h.cfg.CheckNetworks, func(p netip.Prefix) bool { return p.Contains(ip) })
 	switch {
 	case !ip.IsValid() || ip.IsUnspecified():
 		return check, invalid("a check needs tcp as HOST:PORT or http as a URL, where the host is an IP address or localhost")
 	case !allowed:
 		return check, refuse(consensus.ErrDenied, "checks may not reach %s: allow it with --api-check-networks or Config.CheckNetworks", display.Quote(host))
-	case req.EveryMs != 0 && req.EveryMs < 100 || req.TimeoutMs > 5000:
+	case (req.EveryMs != 0 && req.EveryMs < 100) || req.TimeoutMs > 5000:
 		return check, invalid("every_ms of a check is at least 100, and timeout_ms at most 5000")
 	}
 	check.Every, check.Timeout = fromMillis(req.EveryMs), fromMillis(req.TimeoutMs)

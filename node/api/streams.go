@@ -46,7 +46,8 @@ func forwardLatest[T, Res any](ctx context.Context, watch func(context.Context) 
 			return send(res)
 		})
 		idle.Stop()
-		if cancel(nil); !errors.Is(err, errIdle) {
+		cancel(nil)
+		if !errors.Is(err, errIdle) {
 			return err
 		}
 	}

@@ -55,7 +55,8 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 		return nil, err
 	}
 	var once command.OnceKey
-	if once.Key, _ = h.onceKey(c, first, req); once.Key != "" { // requestDigest has checked the ID
+	once.Key, _ = h.onceKey(c, first, req)
+	if once.Key != "" { // requestDigest has checked the ID
 		once.Digest = sum[:]
 	}
 	unbound := h.bindSessions(c, req, txn)
@@ -92,7 +93,8 @@ func buildTxn(req *pb.TxnRequest) (txn *command.Txn, accesses []permit.Access, e
 			op.Kind = command.KeyUpdate
 		}
 		if w.Delete {
-			if op.Kind = command.KeyDelete; len(w.Value) > 0 || w.TtlMs > 0 || w.KeepTtl || w.Session != nil {
+			op.Kind = command.KeyDelete
+			if len(w.Value) > 0 || w.TtlMs > 0 || w.KeepTtl || w.Session != nil {
 				return nil, nil, invalid("the delete of %s has a value, a session or a TTL", display.Quote(w.Key))
 			}
 		}

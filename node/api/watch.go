@@ -22,14 +22,16 @@ import (
 func (h *Handler) watch(ctx context.Context, c *caller, req *pb.WatchRequest, send func(*pb.Change) error) error {
 	prefix, exact, watch := req.Prefix, req.Key != nil, h.keys.Watch
 	if exact {
-		if prefix, watch = *req.Key, h.keys.WatchKey; prefix == "" || req.Prefix != "" {
+		prefix, watch = *req.Key, h.keys.WatchKey
+		if prefix == "" || req.Prefix != "" {
 			return invalid("give either a prefix or a key that is not empty")
 		}
 	}
 	send = h.withClusterID(send)
 	return h.wait(ctx, c, readingPrefix(prefix), 0, func(ctx context.Context) (err error) {
 		b := &backlog{watch: watch, prefix: prefix, rev: kv.Rev(req.GetAfterRevision()), share: h.quotas.budgets.changes.shareOf(c)}
-		if b.skipSynced = req.AfterRevision == nil; b.skipSynced {
+		b.skipSynced = req.AfterRevision == nil
+		if b.skipSynced {
 			if b.rev, err = h.sendSnapshot(ctx, c, prefix, exact, send); err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
@@ -112,7 +114,8 @@ func (h *Handler) readSnapshot(ctx context.Context, prefix string, exact bool, s
 			return nil, 0, cmp.Or(err, session.Refused("refused", res))
 		}
 		after, more, err := all.keys.Add(res.Body)
-		if size += len(res.Body); err != nil || !more || exact {
+		size += len(res.Body)
+		if err != nil || !more || exact {
 			all.rev = kv.Rev(res.Rev)
 			return all, size, err
 		}
@@ -219,7 +222,7 @@ func (b *backlog) add(c *pb.Change, shared bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	size := b.size + costOf(c)
-	if len(b.changes) > 0 && size > maxBacklog || !b.share.try(size) {
+	if (len(b.changes) > 0 && size > maxBacklog) || !b.share.try(size) {
 		return false
 	}
 	if shared {
@@ -244,7 +247,8 @@ func (b *backlog) removeFirst() {
 	defer b.mu.Unlock()
 	b.size -= costOf(b.changes[0])
 	b.share.try(b.size)
-	if b.changes[0], b.changes = nil, b.changes[1:]; len(b.changes) == 0 {
+	b.changes[0], b.changes = nil, b.changes[1:]
+	if len(b.changes) == 0 {
 		b.changes = nil
 		b.emptied.Notify()
 	}

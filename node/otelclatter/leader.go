@@ -29,7 +29,8 @@ func (s *leaders) see(l observe.Leader) (changed bool, outage time.Duration) {
 	v := s.views[l.Node]
 	switch {
 	case l.Name != "":
-		if changed = v.last.Name != "" && l != v.last; !v.lost.IsZero() {
+		changed = v.last.Name != "" && l != v.last
+		if !v.lost.IsZero() {
 			outage = time.Since(v.lost)
 		}
 		v = view{last: l}

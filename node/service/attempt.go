@@ -50,7 +50,7 @@ func isNetworkError(err error) bool {
 func (a *attempt) verdict(err error) error {
 	deadline, limited := a.ctx.Deadline()
 	switch {
-	case a.malformed.Load() || a.upload != nil && a.upload.broken.Load():
+	case a.malformed.Load() || (a.upload != nil && a.upload.broken.Load()):
 		return errNotUsed
 	case limited && time.Until(deadline) <= 0: // http.Client.Timeout may act before the context does
 		if a.upload != nil && a.upload.reading.Load() {
@@ -101,8 +101,8 @@ func (u *upload) Read(p []byte) (int, error) {
 	defer u.mu.Unlock()
 	u.read += int64(n)
 	ended := errors.Is(err, io.EOF)
-	wrongLength := u.length > 0 && (u.read > u.length || ended && u.read < u.length)
-	if u.ctx.Err() != nil || !u.closed && (wrongLength || err != nil && !ended) {
+	wrongLength := u.length > 0 && (u.read > u.length || (ended && u.read < u.length))
+	if u.ctx.Err() != nil || (!u.closed && (wrongLength || (err != nil && !ended))) {
 		u.broken.Store(true)
 	}
 	return n, err

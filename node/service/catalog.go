@@ -125,7 +125,8 @@ func Open(h Host, cfg Config) *Catalog {
 		}
 		c.gossip.relayed, _ = h.(optional.RelayedGossip)
 		for m := range h.Members() {
-			if c.gossip.set(m); m.Name == h.Name() {
+			c.gossip.set(m)
+			if m.Name == h.Name() {
 				c.self = m
 			}
 		}
@@ -191,5 +192,5 @@ func invalid(format string, args ...any) error {
 
 func isNil(h Host) bool {
 	v := reflect.ValueOf(h)
-	return h == nil || v.Kind() == reflect.Pointer && v.IsNil()
+	return h == nil || (v.Kind() == reflect.Pointer && v.IsNil())
 }

@@ -68,7 +68,7 @@ func TCP(addr string) Check {
 // redirect and uses no proxy. Each probe opens a new connection, as a new caller would.
 func HTTP(rawURL string) Check {
 	u, err := url.Parse(strings.TrimSpace(rawURL))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return Check{invalid: invalid("the URL of an HTTP check must have the form http://host:port/path")}
 	}
 	shown := "GET " + u.Scheme + "://" + u.Host + u.EscapedPath() // the rest may hold credentials
@@ -210,7 +210,8 @@ func (p *prober) run(ctx context.Context, verdict string, report func(reason str
 			return
 		}
 		if (reason == "") != (verdict == "") {
-			if contrary++; reason == "" && contrary < p.Rise || reason != "" && contrary < p.Fall {
+			contrary++
+			if (reason == "" && contrary < p.Rise) || (reason != "" && contrary < p.Fall) {
 				continue
 			}
 		}

@@ -24,7 +24,8 @@ func (c *Catalog) keep(name string) {
 func (c *Catalog) noteUnknown(t *table) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unknown = append(c.unknown, t.evict); len(c.unknown) > maxUnknown {
+	c.unknown = append(c.unknown, t.evict)
+	if len(c.unknown) > maxUnknown {
 		c.unknown[0].Notify()
 		c.unknown = c.unknown[1:]
 	}

@@ -83,7 +83,8 @@ func (in *Instance) normalize(ownIP string) (err error) {
 	if in.WANAddr, err = normalAddr("WANAddr", cmp.Or(in.WANAddr, in.Addr), ownIP); err != nil {
 		return err
 	}
-	if in.Weight = cmp.Or(in.Weight, 1); in.Weight < 0 || in.Weight > MaxWeight {
+	in.Weight = cmp.Or(in.Weight, 1)
+	if in.Weight < 0 || in.Weight > MaxWeight {
 		return invalid("Weight is %d: use 1 to %d", in.Weight, MaxWeight)
 	}
 	var tags []string

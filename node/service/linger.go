@@ -23,7 +23,8 @@ func (t *table) markAbsent(key string, expired bool) {
 // set stores an entry, or with nil removes it. t.mu is held.
 func (t *table) set(key string, e *entry) {
 	delete(t.absent, key)
-	if t.entries[key] = e; e == nil {
+	t.entries[key] = e
+	if e == nil {
 		delete(t.entries, key)
 	}
 }
@@ -46,7 +47,7 @@ func (t *table) replace(current map[string]*entry) {
 func (t *table) sweep(g *gossip) (next time.Duration) {
 	for key, a := range t.absent {
 		r, left := &t.entries[key].record, lingerFor-time.Since(a.since)
-		if left <= 0 || g.veto(r) != "" || a.expired && (!r.Lingers || !g.knows(r)) {
+		if left <= 0 || g.veto(r) != "" || (a.expired && (!r.Lingers || !g.knows(r))) {
 			t.set(key, nil)
 		} else if next == 0 || left < next {
 			next = left

@@ -70,7 +70,7 @@ func (l *load) finish(err error) {
 	case err == nil || errors.Is(err, context.Canceled):
 	case old == nil:
 		l.backoff.CompareAndSwap(nil, &backoff{firstBackoff, time.Now().Add(firstBackoff), timedOut})
-	case l.penalty() == nil || old.mild && !timedOut: // calls that fail together count once
+	case l.penalty() == nil || (old.mild && !timedOut): // calls that fail together count once
 		length := min(2*old.length, maxBackoff)
 		l.backoff.CompareAndSwap(old, &backoff{length, time.Now().Add(length), errors.Is(err, errStreamTimedOut)})
 	}

@@ -113,7 +113,8 @@ func (c *Catalog) Tiers(ctx context.Context, name string, opts ...Option) (iter.
 		var missed skipped
 		found := false
 		for t, remote := range c.tiers(ctx, name, s, opts, &missed) {
-			if found = true; !yield(selection{t.candidates, remote}.shuffled) {
+			found = true
+			if !yield(selection{t.candidates, remote}.shuffled) {
 				return
 			}
 		}

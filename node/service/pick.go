@@ -81,7 +81,8 @@ func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts
 	if chosen != nil {
 		return chosen, remote, nil
 	}
-	if err = s.noInstance(opts); len(missed) > 0 {
+	err = s.noInstance(opts)
+	if len(missed) > 0 {
 		c.logSkipped(ctx, name, missed)
 		err = fmt.Errorf("%w; %s", err, missed)
 	}
@@ -149,7 +150,8 @@ func (s *snapshot) pool(opts []Option, ownZone string) *pool {
 	p, tags := &s.healthy, 0
 	for _, o := range opts {
 		if o.tag != "" {
-			if p, tags = s.tagged[o.tag], tags+1; p == nil {
+			p, tags = s.tagged[o.tag], tags+1
+			if p == nil {
 				return &emptyPool
 			}
 		}

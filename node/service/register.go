@@ -81,7 +81,8 @@ func (c *Catalog) register(ctx context.Context, in Instance, checks []Check, rep
 		p.node = c.node
 		first.Go(func() { r.verdicts[i] = p.probe(ctx) })
 	}
-	if first.Wait(); ctx.Err() != nil {
+	first.Wait()
+	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	initial := append([]string(nil), r.verdicts...)
@@ -150,7 +151,7 @@ func (r *Registration) update(urgent bool, change func()) (open bool) {
 	change()
 	reason := r.reason()
 	flipped := r.record.Healthy != (reason == "")
-	if flipped || reason != r.record.Reason && (urgent || time.Since(r.changed) >= reasonInterval) {
+	if flipped || (reason != r.record.Reason && (urgent || time.Since(r.changed) >= reasonInterval)) {
 		g.queue(r)
 	}
 	in := r.record.Instance

@@ -221,7 +221,7 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 			if used {
 				lastUse = time.Now()
 			}
-			if c.dropUnless(t, used || t.known.Load() && time.Since(lastUse) < idleAfter) {
+			if c.dropUnless(t, used || (t.known.Load() && time.Since(lastUse) < idleAfter)) {
 				return
 			}
 		case <-t.evict:
@@ -277,7 +277,8 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 	drained, registered := drains(entries)
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[key]
-		if s.values[key] = e.value; e.Node == drainNode && registered[e.Addr] {
+		s.values[key] = e.value
+		if e.Node == drainNode && registered[e.Addr] {
 			continue
 		}
 		in := &candidate{e.Instance, e.value, e.load}

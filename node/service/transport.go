@@ -90,7 +90,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			return resp, nil
 		}
 		verdict := a.verdict(err)
-		if done(verdict); !a.mayMoveOn(verdict) {
+		done(verdict)
+		if !a.mayMoveOn(verdict) {
 			a.upload.commit()
 			return nil, err
 		}

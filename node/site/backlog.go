@@ -30,7 +30,7 @@ func newBacklog() backlog {
 
 // enqueue queues k for the writer. client.mu is held.
 func (l *link) enqueue(k *call) {
-	if k.bulk() || flow.Releases(k.op) && slices.ContainsFunc(l.backlog.held, k.follows) {
+	if k.bulk() || (flow.Releases(k.op) && slices.ContainsFunc(l.backlog.held, k.follows)) {
 		l.backlog.held = append(l.backlog.held, k)
 	} else {
 		l.queue = append(l.queue, k)

@@ -145,7 +145,8 @@ func (c *client) RequireVersion(ctx context.Context, need int) error {
 		return err
 	}
 	have := max(int(min(res.N, 255)), version.First)
-	if c.version.Store(int32(have)); have < need {
+	c.version.Store(int32(have))
+	if have < need {
 		return fmt.Errorf("site %s: %w", c.site, &consensus.VersionError{Need: need, Have: have})
 	}
 	return nil

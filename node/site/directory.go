@@ -81,7 +81,8 @@ func (d *directory) follow() {
 func (d *directory) list(instances []service.Instance, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.unlisted = err; err != nil {
+	d.unlisted = err
+	if err != nil {
 		return
 	}
 	d.listed = []string{}
@@ -116,7 +117,8 @@ func (d *directory) poll(gateway string) {
 		}
 		d.mu.Lock()
 		first := errors.Is(d.polled[gateway], errNotAsked)
-		if d.polled[gateway] = err; err == nil {
+		d.polled[gateway] = err
+		if err == nil {
 			d.site = r.Site
 		}
 		gone := err != nil && !slices.Contains(d.listed, gateway)

@@ -93,7 +93,7 @@ func (x *executor) run(ctx context.Context, c conn) (err error) {
 		var f frame
 		// The caller's gateway checks permissions by the announced version, and version 1 needs wider ones.
 		// So the stream ends after that upgrade, and the caller repeats its requests on a new one.
-		if f, err = readFrame(c); err != nil || announced < version.Second && x.g.version.Load() >= version.Second {
+		if f, err = readFrame(c); err != nil || (announced < version.Second && x.g.version.Load() >= version.Second) {
 			break
 		}
 		err = x.handle(f)
@@ -336,7 +336,8 @@ func (x *executor) watch(ctx context.Context, f frame, j *job, filter bool) erro
 			}
 		}
 		cost, ok := x.out.sendMessage(ctx, frameUpdate, f.id, &u.Event)
-		if sent += cost; !ok {
+		sent += cost
+		if !ok {
 			return nil
 		}
 	}

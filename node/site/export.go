@@ -32,7 +32,8 @@ type Export struct {
 func (e Export) normalized(bad func(field, format string, args ...any)) Export {
 	services := make([]string, len(e.Services))
 	for i, name := range e.Services {
-		if services[i] = normalName(name); services[i] != All && !isLabel(services[i]) {
+		services[i] = normalName(name)
+		if services[i] != All && !isLabel(services[i]) {
 			bad("Export.Services", "%s: %s, one name in each element, or %q for all", display.Quote(name), labelRule, All)
 		}
 	}
@@ -116,7 +117,7 @@ func (e *Export) allows(a permit.Access) (ok bool, field string) {
 	case permit.OnceKey:
 		return true, ""
 	case permit.Queue:
-		return slices.Contains(e.Queues, All) || !a.Prefix && slices.Contains(e.Queues, a.Name), "Queues"
+		return slices.Contains(e.Queues, All) || (!a.Prefix && slices.Contains(e.Queues, a.Name)), "Queues"
 	case permit.Lock, permit.Election, permit.Counter:
 		return under(e.Write, a.Name), "Write"
 	case permit.Key:
@@ -138,7 +139,7 @@ func under(prefixes []string, name string) bool {
 // lists reports whether a key or prefix under service.Prefix lies within an exported service.
 func (e *Export) lists(key string) bool {
 	name, _, whole := strings.Cut(strings.TrimPrefix(key, service.Prefix), "/")
-	return slices.Contains(e.Services, All) || whole && slices.Contains(e.Services, name)
+	return slices.Contains(e.Services, All) || (whole && slices.Contains(e.Services, name))
 }
 
 // filterPage removes the services that are not exported from a page of the whole catalogue.

@@ -265,7 +265,8 @@ func (o *outbox) run(ctx context.Context, c conn) {
 		}
 		stalled.Reset(writeTimeout)
 		err := c.WriteFrames(batch)
-		if stalled.Stop(); err != nil {
+		stalled.Stop()
+		if err != nil {
 			c.Cancel()
 			return
 		}

@@ -120,7 +120,8 @@ func (m *mirror) read(ctx context.Context, start *cursor, checked *link, steps c
 		if c.Kind != kv.Synced {
 			key := strings.TrimPrefix(c.Entry.Key, m.from)
 			s.add(edit{key, c.Entry.Value, c.Kind == kv.Delete})
-			if last.Any = counterOf(c.Rev); c.Kind != kv.Delete {
+			last.Any = counterOf(c.Rev)
+			if c.Kind != kv.Delete {
 				last.put(key, c.Entry)
 			}
 		}
@@ -156,7 +157,7 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 		return m.commit(ctx, s.edits, &next)
 	}
 	split := s.repair || len(s.edits) > kv.MaxOps || s.bytes > kv.MaxValue
-	if c := m.cursor.Load(); c.Genesis == 0 || c.Synced && split {
+	if c := m.cursor.Load(); c.Genesis == 0 || (c.Synced && split) {
 		if err := m.markUnsynced(ctx); err != nil {
 			return err
 		}

@@ -53,7 +53,8 @@ func findLoop(home string, own feed, feedsOf func(site string) []feed) []string 
 			return via[at]
 		}
 		if _, asked := feeds[at.site]; !asked {
-			if feeds[at.site] = feedsOf(at.site); at.site == home {
+			feeds[at.site] = feedsOf(at.site)
+			if at.site == home {
 				feeds[home] = append(feeds[home], own)
 			}
 		}
@@ -68,7 +69,8 @@ func findLoop(home string, own feed, feedsOf func(site string) []feed) []string 
 			if via[next] != nil || len(next.prefix) > maxName {
 				continue
 			}
-			if queue, via[next] = append(queue, next), via[at]; !slices.Contains(via[at], f.Site) {
+			queue, via[next] = append(queue, next), via[at]
+			if !slices.Contains(via[at], f.Site) {
 				via[next] = append(slices.Clip(via[at]), f.Site)
 			}
 		}
@@ -192,10 +194,12 @@ func (m *mirror) checkLoop(ctx context.Context) error {
 		return invalid("it would copy its own output in a cycle of mirrors through %s: mirror into a prefix that they do not copy, or stop one of them and wait %v",
 			display.Text(strings.Join(loop, ", ")), mirrorSilence)
 	}
-	if c.passed = err == nil; !c.passed {
+	c.passed = err == nil
+	if !c.passed {
 		c.retry.First, c.retry.Max = time.Second, maxTracePause
 		pause := c.retry.Next()
-		if c.next = time.Now().Add(pause); pause >= time.Minute {
+		c.next = time.Now().Add(pause)
+		if pause >= time.Minute {
 			m.log.Warn("a mirror cannot check whether it is part of a cycle", "error", err)
 		}
 	}

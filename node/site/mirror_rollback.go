@@ -99,7 +99,7 @@ func (m *mirror) undoesCopy(ctx context.Context, d *difference) (bool, error) {
 	}
 	// A refusal outlasts its evidence, which the source's later writes can erase.
 	refused := c.Refused && c.RefusedSource == sourceID{c.Genesis, incarnationOf(d.rev)}
-	return refused || d.rev < c.Rev || c.Synced && d.evidence.contradicted, nil
+	return refused || d.rev < c.Rev || (c.Synced && d.evidence.contradicted), nil
 }
 
 func decodeAnswer(res command.Result, into command.Message) error {

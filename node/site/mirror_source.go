@@ -102,7 +102,7 @@ func (e *evidence) onlyInSource(source kv.Entry) {
 // continues reports whether the source's state at rev was restored from one that had all of the copy.
 // An unsynced copy may have changes after its last put, so it needs every value.
 func (e *evidence) continues(c *cursor, rev kv.Rev) bool {
-	return incarnationOf(rev) > incarnationOf(c.Rev) && !e.contradicted && (!e.lacksValues || e.hasLastPut && c.Synced)
+	return incarnationOf(rev) > incarnationOf(c.Rev) && !e.contradicted && (!e.lacksValues || (e.hasLastPut && c.Synced))
 }
 
 // admit returns nil if the mirror may make the copy equal to the state that it has compared.
@@ -119,7 +119,7 @@ func (m *mirror) admit(ctx context.Context, d *difference) error {
 		// Without terms, a copy that was never complete cannot tell a restore from an interruption.
 		// With them the incarnation is no evidence: a source that re-forms empty may take the same one again.
 		unchanged := c.Rev == 0 || source.Incarnation == incarnationOf(c.Rev)
-		if known := c.Term != 0 && term != 0; known && term < c.Term+reformedTerms || !known && unchanged {
+		if known := c.Term != 0 && term != 0; (known && term < c.Term+reformedTerms) || (!known && unchanged) {
 			if undoes, err := m.undoesCopy(ctx, d); !undoes || err != nil {
 				return err
 			}

@@ -96,7 +96,8 @@ func (t *paths) drop(gateway string, keep func(site string) bool) {
 	for site, all := range t.sites {
 		if p := all[gateway]; p != nil && (keep == nil || !keep(site)) {
 			p.endStreams()
-			if delete(all, gateway); len(all) == 0 {
+			delete(all, gateway)
+			if len(all) == 0 {
 				delete(t.sites, site)
 			}
 		}
@@ -110,7 +111,7 @@ func best(all map[string]*path, now time.Time) (b sighting) {
 	conflict := false
 	for _, p := range all {
 		if now.Sub(p.heard) < silentAfter {
-			conflict = conflict || p.conflict || genesis != 0 && genesis != p.genesis
+			conflict = conflict || p.conflict || (genesis != 0 && genesis != p.genesis)
 			genesis = p.genesis
 		}
 		if cmp.Or(cmp.Compare(p.rank(now), b.rank(now)), b.heard.Compare(p.heard)) <= 0 {
@@ -191,7 +192,8 @@ func (t *paths) pick(site, prefer, avoid string) (gateway string, streams contex
 	if len(names) > 1 {
 		names = slices.DeleteFunc(names, func(name string) bool { return name == avoid })
 	}
-	if gateway = prefer; !slices.Contains(names, prefer) {
+	gateway = prefer
+	if !slices.Contains(names, prefer) {
 		gateway = names[rand.IntN(len(names))]
 	}
 	p := all[gateway]

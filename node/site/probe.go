@@ -63,7 +63,8 @@ func (g *gateway) logChanges(reachable map[string]bool, now time.Time) {
 		default:
 			g.log.Warn("a site is unreachable", "site", name)
 		}
-		if reachable[name] = is; !is {
+		reachable[name] = is
+		if !is {
 			delete(reachable, name)
 		}
 	}

@@ -54,7 +54,7 @@ func (s *standing) sent(f frame) error {
 		delete(s.frames, standingKey{frameRoute, f.id})
 	case len(f.body) > maxName: // the site refuses such a watch or wait
 	case f.kind == frameWatch, f.kind == frameRoute, f.kind == frameQuery && command.Decode(f.body, &q) == nil && q.Kind == command.QueryWait:
-		if _, repeated := s.frames[key]; repeated && f.kind == frameWatch || len(s.frames) >= maxStanding {
+		if _, repeated := s.frames[key]; (repeated && f.kind == frameWatch) || len(s.frames) >= maxStanding {
 			return invalid("a caller has repeated the ID of a watch, or has more than %d watches and sessions", maxStanding)
 		}
 		f.body = bytes.Clone(f.body) // the stream reuses its buffer
@@ -74,7 +74,7 @@ func (s *standing) take(key standingKey) (frame, bool) {
 // answered returns a frame of the site, or a refusal if it says that the caller still waits for a lock
 // that it may no longer take.
 func (s *standing) answered(ctx context.Context, f frame) frame {
-	if s == nil || f.kind != frameResult && f.kind != frameFailure {
+	if s == nil || (f.kind != frameResult && f.kind != frameFailure) {
 		return f
 	}
 	var res command.Result

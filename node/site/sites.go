@@ -183,13 +183,14 @@ func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 			if v.problem == nil {
 				pause = allReportsWait
 			}
-			if pause -= time.Since(began); pause <= 0 || !wait.SleepOr(d.ctx, pause, v.replaced) {
+			pause -= time.Since(began)
+			if pause <= 0 || !wait.SleepOr(d.ctx, pause, v.replaced) {
 				break
 			}
 		}
 		for _, led := range []bool{true, false} {
 			for _, info := range v.sites {
-				if info.Local || !info.Reachable && v.problem != nil || led != (info.Reachable && v.seen[info.Name].serving) {
+				if info.Local || (!info.Reachable && v.problem != nil) || led != (info.Reachable && v.seen[info.Name].serving) {
 					continue
 				}
 				if d.ctx.Err() != nil || !yield(s.catalogOf(info)) {

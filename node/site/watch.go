@@ -95,7 +95,8 @@ func (c *client) watchOnce(ctx context.Context, request frame, deliver func(comm
 		if err != nil {
 			return err
 		}
-		if consumed += cost; consumed >= watchWindow/4 {
+		consumed += cost
+		if consumed >= watchWindow/4 {
 			c.mu.Lock()
 			w.unconsumed -= consumed
 			l.tell(frame{kind: frameCredit, id: request.id, args: [3]uint64{consumed}})

@@ -133,5 +133,5 @@ func isLoopback(hostport string) bool {
 		host = strings.Trim(hostport, "[]")
 	}
 	addr, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && addr.IsLoopback()
+	return strings.EqualFold(host, "localhost") || (err == nil && addr.IsLoopback())
 }

@@ -38,7 +38,8 @@ func (d *dashboard) counters(ctx context.Context, r request) (any, error) {
 	counters, next, err := d.queues.Counters(ctx, r.Get("prefix"), r.Get("after"), pageSize)
 	rows := make([]counterRow, len(counters))
 	for i, c := range counters {
-		if rows[i].Name = c.Name; r.readValues {
+		rows[i].Name = c.Name
+		if r.readValues {
 			rows[i].Value = strconv.FormatInt(c.Value, 10)
 		}
 	}

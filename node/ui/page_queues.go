@@ -93,7 +93,8 @@ func (d *dashboard) durableQueues(ctx context.Context, prefix, after string) (pa
 		slices.SortFunc(page.Rows, func(a, b inspect.Queue) int { return strings.Compare(a.Name, b.Name) })
 		answer.More, page.Rows = len(page.Rows) > pageSize, first(page.Rows, pageSize)
 	}
-	if page.Stale = stale; answer.More && len(page.Rows) > 0 {
+	page.Stale = stale
+	if answer.More && len(page.Rows) > 0 {
 		page.Next = page.Rows[len(page.Rows)-1].Name
 	}
 	return page

@@ -88,7 +88,7 @@ func (d *dashboard) service(ctx context.Context, r request) (any, error) {
 			v.Unhealthy++
 		}
 		switch id := in.Node + "/" + in.Addr; {
-		case id <= r.Get("after") || in.Healthy && r.Get("health") == "unhealthy":
+		case id <= r.Get("after") || (in.Healthy && r.Get("health") == "unhealthy"):
 		case len(v.Rows) == pageSize:
 			v.Next = v.Rows[pageSize-1].ID
 		default:
@@ -102,7 +102,8 @@ func (d *dashboard) service(ctx context.Context, r request) (any, error) {
 // or of a drain.
 func (r request) visibleInstance(in service.Instance) service.Instance {
 	if !r.readValues {
-		if in.Meta = nil; !in.NodeDown() {
+		in.Meta = nil
+		if !in.NodeDown() {
 			in.Reason = ""
 		}
 	}

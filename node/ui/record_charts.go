@@ -168,7 +168,8 @@ func (c *charts) queuePoints(key string, n int) (points []queuePoint) {
 	defer c.mu.Unlock()
 	samples, from := c.queues.get(key), 0
 	for i, s := range samples {
-		if from = max(from, i-window); i > 0 && s.time.Sub(samples[i-1].time) > maxGap {
+		from = max(from, i-window)
+		if i > 0 && s.time.Sub(samples[i-1].time) > maxGap {
 			from = i
 		}
 		if old := samples[from]; i >= len(samples)-n {

@@ -43,7 +43,7 @@ func (l *termLog) observe(e election.Info) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := l.elections.use(e.Name)
-	if e.Epoch < h.epoch || e.Epoch == h.epoch && e.Changes < h.changes {
+	if e.Epoch < h.epoch || (e.Epoch == h.epoch && e.Changes < h.changes) {
 		return // an older sample that arrives late
 	}
 	ended, lost := e.Changes-h.changes, e.Lost-h.lost

@@ -31,7 +31,7 @@ func cutComment(line string) string {
 		}
 		before, _ := utf8.DecodeLastRuneInString(line[:i])
 		after, _ := utf8.DecodeRuneInString(line[i+1:])
-		if !unicode.IsDigit(after) || !unicode.IsLetter(before) && !unicode.IsDigit(before) {
+		if !unicode.IsDigit(after) || (!unicode.IsLetter(before) && !unicode.IsDigit(before)) {
 			return line[:i]
 		}
 	}
@@ -130,13 +130,13 @@ func fieldsOf(words []string, count int) ([]string, error) {
 // isKey reports whether a word is a key or a list marker of YAML, JSON, TOML or an env file.
 func isKey(word, next string) bool {
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeft(word, `"'`))
-	return word == "-" || unicode.IsLetter(first) && (strings.ContainsAny(word, ":=") || next[0] == '=')
+	return word == "-" || (unicode.IsLetter(first) && (strings.ContainsAny(word, ":=") || next[0] == '='))
 }
 
 // hasSplitField reports whether white space stands next to a comma, hyphen or slash inside a field.
 func hasSplitField(words []string) bool {
 	for i, next := range words[1:] {
-		if strings.ContainsAny(words[i][len(words[i])-1:], ",-/") || strings.ContainsAny(next[:1], ",-/") && (len(next) == 1 || looksLikeField(next[1:])) {
+		if strings.ContainsAny(words[i][len(words[i])-1:], ",-/") || (strings.ContainsAny(next[:1], ",-/") && (len(next) == 1 || looksLikeField(next[1:]))) {
 			return true
 		}
 	}

@@ -35,7 +35,8 @@ func scanBatch(rows *sql.Rows) (b batch, _ error) {
 		if err := rows.Scan(&r.id, &r.token, &r.queue, &r.task, &b.identity); err != nil {
 			return batch{}, err
 		}
-		if size += len(r.task); size > batchBytes && len(b.rows) > 0 {
+		size += len(r.task)
+		if size > batchBytes && len(b.rows) > 0 {
 			break
 		}
 		b.rows = append(b.rows, r)
@@ -64,7 +65,8 @@ func (c *cursor) read(ctx context.Context, t *table, s span, limit int) (batch, 
 		if err != nil {
 			return batch{}, err
 		}
-		if b.rows = slices.DeleteFunc(b.rows, func(r row) bool { return r.id > c.last }); len(b.rows) > 0 {
+		b.rows = slices.DeleteFunc(b.rows, func(r row) bool { return r.id > c.last })
+		if len(b.rows) > 0 {
 			c.after = b.rows[0].id - 1
 			return b, nil
 		}

@@ -88,7 +88,7 @@ func (r *relay) submit(ctx context.Context, rows []row) (_ receipt, err error) {
 		if len(tasks[i].Saga) > 0 {
 			starts++
 		}
-		if starts > batchStarts || tasks[i].Once.Key != "" && len(rows) > 1 {
+		if starts > batchStarts || (tasks[i].Once.Key != "" && len(rows) > 1) {
 			return next, errSplit
 		}
 	}
@@ -109,7 +109,7 @@ func (r *relay) submit(ctx context.Context, rows []row) (_ receipt, err error) {
 	}
 	// The repeat of a OnceKey gets the first answer and writes nothing, not even the receipt.
 	current, err := r.readReceipt(ctx, next.identity)
-	if err != nil || current.sameBatch(&next) && current.continuous() {
+	if err != nil || (current.sameBatch(&next) && current.continuous()) {
 		return current, err
 	}
 	err = r.writeReceipt(ctx, &next, nil)

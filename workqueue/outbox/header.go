@@ -41,7 +41,8 @@ func (t *table) identify(ctx context.Context) (int64, error) {
 	if err == nil && len(found) == 0 {
 		refused := t.insertHeader(ctx) // it can also fail because another node is faster
 		if found, err = t.readHeader(ctx); err == nil && len(found) == 0 {
-			if err = fmt.Errorf("table %s has no header row (id -1)", t.name); refused != nil {
+			err = fmt.Errorf("table %s has no header row (id -1)", t.name)
+			if refused != nil {
 				err = fmt.Errorf("%w; inserting it: %w", err, refused)
 			}
 		}

@@ -128,5 +128,5 @@ func (s Status) supersedes(old Status) bool {
 	if s.Node == old.Node {
 		return age >= reportInterval || s.Waiting != old.Waiting || s.Parked != old.Parked || s.Err != old.Err
 	}
-	return age > reportInterval+countInterval || !s.Unreadable && (old.Unreadable || s.Err != "" && old.Err == "")
+	return age > reportInterval+countInterval || (!s.Unreadable && (old.Unreadable || (s.Err != "" && old.Err == "")))
 }

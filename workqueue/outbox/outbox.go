@@ -181,5 +181,5 @@ func checkDuration(what string, d time.Duration) error {
 
 func isNil[T any](value T) bool {
 	v := reflect.ValueOf(value)
-	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
+	return !v.IsValid() || (v.Kind() == reflect.Pointer && v.IsNil())
 }

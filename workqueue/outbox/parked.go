@@ -42,7 +42,8 @@ func (o *Outbox) Parked(ctx context.Context) iter.Seq2[ParkedRow, error] {
 				return
 			}
 			for _, r := range rows {
-				if after, r.Created = r.ID, time.UnixMilli(r.created); !yield(r.ParkedRow, nil) {
+				after, r.Created = r.ID, time.UnixMilli(r.created)
+				if !yield(r.ParkedRow, nil) {
 					return
 				}
 			}

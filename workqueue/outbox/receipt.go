@@ -40,7 +40,8 @@ const restoreGap = 1 << 32
 
 func (r *receipt) Fields(k *codec.Coder) {
 	format := uint8(receiptFormat)
-	if k.Uint8(&format); format != receiptFormat {
+	k.Uint8(&format)
+	if format != receiptFormat {
 		k.Fail("unknown format")
 	}
 	k.Int64(&r.batch)
@@ -115,7 +116,7 @@ func (o *Outbox) writeReceipt(ctx context.Context, r *receipt, add func(context.
 // that were read before the call are out of date.
 func (r *relay) catchUp(ctx context.Context, identity int64) (changed bool, _ error) {
 	current, err := r.readReceipt(ctx, identity)
-	if err != nil || current.continuous() && current.rev == r.settled.rev && current.sameBatch(&r.settled) {
+	if err != nil || (current.continuous() && current.rev == r.settled.rev && current.sameBatch(&r.settled)) {
 		return false, err
 	}
 	for {

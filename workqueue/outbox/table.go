@@ -93,7 +93,8 @@ func (t *table) replay(ctx context.Context, after, before int64) (total int64, _
 			return total, err
 		}
 		n, err := t.change(ctx, rows, "batch = 0, error = NULL", fmt.Sprintf("batch + 0 > %d AND batch + 0 < %d", after, before))
-		if total += n; err != nil {
+		total += n
+		if err != nil {
 			return total, err
 		}
 	}

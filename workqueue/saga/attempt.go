@@ -68,7 +68,7 @@ func (s *Saga[T]) attempt(ctx context.Context, r *record) move {
 // canTimeOut reports whether the time alone can turn the run back at its current step.
 func (s *Saga[T]) canTimeOut(r *record) bool {
 	_, limited := r.deadline()
-	return limited || !r.Undo && s.steps[r.step()].Signal == SignalRequired
+	return limited || (!r.Undo && s.steps[r.step()].Signal == SignalRequired)
 }
 
 // await begins, continues or ends the wait before the step's Do. ahead is that of the [clock].
@@ -157,7 +157,8 @@ func (s *Saga[T]) apply(r *record, o *outcome) move {
 		m.pause = f.delay
 	case f.kind != permanent && r.expire(now.Add(-s.clock.ahead())):
 	default:
-		if m.pause = r.fail(f, o.took, step.retries(s.cfg)); m.pause > 0 {
+		m.pause = r.fail(f, o.took, step.retries(s.cfg))
+		if m.pause > 0 {
 			m.err = f.of(r)
 		}
 	}
@@ -184,7 +185,7 @@ func (s *Saga[T]) reapply(r *record, o *outcome) move {
 	case r.At == was.At && r.Undo == was.Undo && r.Failures == was.Failures:
 		r.Blocked = ""
 		return s.apply(r, o)
-	case o.failure == nil && (r.At == was.At && r.Undo && !was.Undo || r.hasSkipped(was)):
+	case o.failure == nil && ((r.At == was.At && r.Undo && !was.Undo) || r.hasSkipped(was)):
 		r.State = o.state // later calls need it, above all the step's own Undo
 		s.noteUndo(r, was.At)
 		return move{changed: true, called: o}
@@ -209,7 +210,7 @@ func (s *Saga[T]) admit(r *record) (state T, blocked string) {
 		}
 	}
 	if step := s.steps[r.step()]; !r.Undo && r.plan.Stage != afterWait &&
-		(r.plan.Waits&(1<<r.At) != 0 && !step.waits() || r.plan.Takes&(1<<r.At) != 0 && step.Signal == NoSignal) {
+		((r.plan.Waits&(1<<r.At) != 0 && !step.waits()) || (r.plan.Takes&(1<<r.At) != 0 && step.Signal == NoSignal)) {
 		return state, "waiting for a worker that has the wait of step " + display.Quote(step.Name)
 	}
 	state, err := decodeState[T](r.State)

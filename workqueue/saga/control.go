@@ -69,7 +69,7 @@ func (s *store) resume(ctx context.Context, r *record, parked bool) error {
 		return err
 	}
 	task, stuck := r.Task, r.Stuck
-	if r.finished() || !stuck && !parked {
+	if r.finished() || (!stuck && !parked) {
 		err = s.save(ctx, r)
 	} else {
 		relaunched := *r

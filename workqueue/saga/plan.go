@@ -98,7 +98,8 @@ func (p *plan) expectWait(i int, signal SignalMode) {
 	if signal != NoSignal {
 		p.Takes |= 1 << i
 	}
-	if p.Requires &^= 1 << i; signal == SignalRequired {
+	p.Requires &^= 1 << i
+	if signal == SignalRequired {
 		p.Requires |= 1 << i
 	}
 }
@@ -129,7 +130,7 @@ const noSignalInTime = "no signal arrived in time"
 // takesSignal reports whether step i can still be sent its signal.
 func (r *record) takesSignal(i int) bool {
 	_, sent := r.plan.Signals[r.Steps[i]]
-	return r.plan.Takes&(1<<i) != 0 && !sent && !r.Undo && (i > r.At || i == r.At && r.plan.Stage != afterWait)
+	return r.plan.Takes&(1<<i) != 0 && !sent && !r.Undo && (i > r.At || (i == r.At && r.plan.Stage != afterWait))
 }
 
 // awaitsSignal reports whether the run has reached a step that has not got its signal.

@@ -223,7 +223,7 @@ func (r *record) fail(f *failure, took time.Duration, limit retries) time.Durati
 
 // giveUp turns the run back if it can, and otherwise makes it stuck.
 func (r *record) giveUp(f *failure) {
-	if r.canAbort() || !r.Undo && r.At == r.Final && f.kind == permanent {
+	if r.canAbort() || (!r.Undo && r.At == r.Final && f.kind == permanent) {
 		r.turnBack(f.text)
 		return
 	}

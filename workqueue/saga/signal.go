@@ -63,7 +63,7 @@ type knownWait struct {
 
 // ended reports whether the time for a signal to the run's current step is over.
 func (w knownWait) ended(r *record, now time.Time) bool {
-	return r.plan.waitEnded(now) || r.plan.Stage == beforeWait && !r.Stuck && w.until != nil && reached(w.until(r.State), now)
+	return r.plan.waitEnded(now) || (r.plan.Stage == beforeWait && !r.Stuck && w.until != nil && reached(w.until(r.State), now))
 }
 
 func (s *store) signal(ctx context.Context, id, step, value string, wait knownWait) error {

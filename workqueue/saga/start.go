@@ -81,7 +81,7 @@ func (s *Saga[T]) newRecord(id string, state *T, opts []StartOption) (*record, e
 // started turns the result of a new run's launch into that of Start.
 func (s *Saga[T]) started(ctx context.Context, r *record, err error) error {
 	// Some limits apply before a transaction's conditions, so a refusal may also hide an earlier run.
-	for errors.Is(err, kv.ErrConflict) || errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown) {
+	for errors.Is(err, kv.ErrConflict) || (errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown)) {
 		switch earlier, _, readErr := s.store.find(ctx, r.id); {
 		case readErr != nil && !errors.Is(err, kv.ErrConflict):
 			return err

@@ -43,7 +43,7 @@ type Host interface {
 }
 
 func checkHost(h Host) error {
-	if v := reflect.ValueOf(h); h == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+	if v := reflect.ValueOf(h); h == nil || (v.Kind() == reflect.Pointer && v.IsNil()) {
 		return invalid("Host", "is nil: give it a node")
 	}
 	if h.Queues() == nil {

@@ -22,7 +22,7 @@ func (s *store) sweepLoop(ctx context.Context, q *workqueue.Queue[ticket]) {
 	failed, skipped := -1, 0
 	for wait.Sleep(ctx, sweepInterval) {
 		stats, err := q.Stats(ctx)
-		if err != nil || stats.Failed == failed && skipped < maxSkippedSweeps {
+		if err != nil || (stats.Failed == failed && skipped < maxSkippedSweeps) {
 			skipped++
 		} else if s.sweep(ctx, q) == nil {
 			failed, skipped = stats.Failed, 0

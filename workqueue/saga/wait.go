@@ -107,7 +107,8 @@ func (e *endWatcher) enter(id string, news chan kv.Entry) {
 // leave removes a waiter. The last one ends the watch and waits for it.
 func (e *endWatcher) leave(id string, news chan kv.Entry) {
 	e.mu.Lock()
-	if e.waiters[id] = slices.DeleteFunc(e.waiters[id], func(c chan kv.Entry) bool { return c == news }); len(e.waiters[id]) == 0 {
+	e.waiters[id] = slices.DeleteFunc(e.waiters[id], func(c chan kv.Entry) bool { return c == news })
+	if len(e.waiters[id]) == 0 {
 		delete(e.waiters, id)
 	}
 	var idle *endWatch

@@ -114,7 +114,7 @@ func parseAddr(addr string) (*url.URL, error) {
 		full = "http://" + addr
 	}
 	u, err := url.Parse(full)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || bare && u.Port() == "" || u.Port() == "0" || u.User != nil || u.RequestURI() != "/" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || (bare && u.Port() == "") || u.Port() == "0" || u.User != nil || u.RequestURI() != "/" {
 		return nil, invalid("Addr is %s, and must be host:port, :port or https://host:port", display.Quote(addr))
 	}
 	return u, nil
@@ -123,7 +123,7 @@ func parseAddr(addr string) (*url.URL, error) {
 // advertised replaces a missing or unspecified host in addr with that of the node.
 func advertised(addr, nodeAddr string) string {
 	u, err := parseAddr(addr)
-	if err != nil || u.Hostname() != "" && !net.ParseIP(u.Hostname()).IsUnspecified() {
+	if err != nil || (u.Hostname() != "" && !net.ParseIP(u.Hostname()).IsUnspecified()) {
 		return addr
 	}
 	host, _, _ := net.SplitHostPort(nodeAddr)

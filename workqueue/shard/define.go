@@ -68,7 +68,8 @@ func (g *Group) define(ctx context.Context, shards []Definition, replace bool) e
 		if s.count > 0 {
 			return invalid("it has the numbered shards 0 to %d, and no %s", s.count-1, display.Quote(d.Name))
 		}
-		if added[d.Name] = true; existing+len(added) > MaxShards {
+		added[d.Name] = true
+		if existing+len(added) > MaxShards {
 			return invalid("a group has at most %d shards", MaxShards)
 		}
 	}

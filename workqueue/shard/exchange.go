@@ -66,7 +66,7 @@ func (x *exchange) serve(w http.ResponseWriter, r *http.Request, next http.Handl
 		return c.ctx.Err() != nil
 	}()
 	x.mu.Lock()
-	begun, complete := x.begun, x.hijacked || x.begun && x.evident && !x.broken && (x.missing <= 0 || r.Method == http.MethodHead)
+	begun, complete := x.begun, x.hijacked || (x.begun && x.evident && !x.broken && (x.missing <= 0 || r.Method == http.MethodHead))
 	x.mu.Unlock()
 	switch {
 	case !interrupted || complete:

@@ -43,7 +43,8 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 	watcher.Go(func() {
 		h.awaitDeparture(ctx, to)
 		if wait.Sleep(ctx, ownerWait) { // its last response may still be in transit
-			if cancel(noMember(to.node)); body.pending.Load() {
+			cancel(noMember(to.node))
+			if body.pending.Load() {
 				_ = control.SetReadDeadline(expired) // the transport waits for its read of the body
 			}
 		}
@@ -91,7 +92,8 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 				}
 			}
 			p.Out.Header.Set(forwardedHeader, strconv.FormatUint(uint64(to.rev), 10))
-			if p.Out.Header.Del(forwarded.Header); ticket != "" {
+			p.Out.Header.Del(forwarded.Header)
+			if ticket != "" {
 				p.Out.Header.Set(forwarded.Header, ticket)
 			}
 			if compressed {

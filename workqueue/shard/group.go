@@ -82,7 +82,7 @@ func Open(h Host, name string, cfg Config) (*Group, error) {
 }
 
 func checkHost(h Host) error {
-	if v := reflect.ValueOf(h); h == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+	if v := reflect.ValueOf(h); h == nil || (v.Kind() == reflect.Pointer && v.IsNil()) {
 		return invalid("the node is nil")
 	}
 	return nil
@@ -190,7 +190,7 @@ func (g *Group) confirmAbsent(ctx context.Context, s *state, shard string) error
 		return noShard(shard)
 	}
 	e, err := g.store.Get(ctx, key)
-	if errors.Is(err, kv.ErrNotFound) || err == nil && e.Rev <= s.rev {
+	if errors.Is(err, kv.ErrNotFound) || (err == nil && e.Rev <= s.rev) {
 		return noShard(shard)
 	}
 	return err

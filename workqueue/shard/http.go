@@ -209,7 +209,8 @@ func (c *call) admit() *exchange {
 func (c *call) release(x *exchange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if delete(c.requests, x); c.closed && len(c.requests) == 0 {
+	delete(c.requests, x)
+	if c.closed && len(c.requests) == 0 {
 		close(c.idle)
 	}
 }

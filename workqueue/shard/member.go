@@ -28,7 +28,7 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 		s, troubled := w.view(), w.troubled.next()
 		m.Leaving, m.Draining = w.active.Err() != nil, w.draining.Load() > 0
 		m.Troubles, m.Overdue = w.worstTroubles()
-		if record := encode(m); !bytes.Equal(record, stored) || s.members[w.host.Name()] == nil && s.err == nil {
+		if record := encode(m); !bytes.Equal(record, stored) || (s.members[w.host.Name()] == nil && s.err == nil) {
 			rev, err := w.store.Put(ctx, memberDir+w.host.Name(), record, kv.Ephemeral(sess))
 			if err != nil {
 				w.failed(ctx, "cannot announce this node to a shard group", err)
@@ -76,7 +76,8 @@ func (r *runner) report(t trouble) {
 	if w.troubles[r] == t {
 		return
 	}
-	if w.troubles[r] = t; t == (trouble{}) {
+	w.troubles[r] = t
+	if t == (trouble{}) {
 		delete(w.troubles, r)
 	}
 	w.troubled.notify()

@@ -127,7 +127,8 @@ func (p *planner) step(ctx context.Context, s *state, now time.Time) error {
 		p.nextBatch = now.Add(time.Duration(float64(moves) / p.cfg.MoveRate * float64(time.Second)))
 	}
 	pages := p.changedPages(s, slots)
-	if p.rested = 0; budget > 0 && len(pages) == 0 {
+	p.rested = 0
+	if budget > 0 && len(pages) == 0 {
 		p.rested = s.fleetStamp
 		p.summarize(s)
 	}
@@ -167,8 +168,8 @@ func (p *planner) extend(s *state, now time.Time) (pages []kv.Entry, ok bool) {
 
 // startsGrace reports whether a shard has a home or a detour that expire has not seen yet.
 func (p *planner) startsGrace(s *state, sh *placement.Shard) bool {
-	return sh.Home != "" && !s.members[sh.Home].takesShards() && p.graces[grace{node: sh.Home}].IsZero() ||
-		sh.Detour != "" && p.graces[grace{sh.Detour, sh.Name}].IsZero()
+	return (sh.Home != "" && !s.members[sh.Home].takesShards() && p.graces[grace{node: sh.Home}].IsZero()) ||
+		(sh.Detour != "" && p.graces[grace{sh.Detour, sh.Name}].IsZero())
 }
 
 // summarize records the pages of the last problem, which must have needed no change.

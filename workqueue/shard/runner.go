@@ -172,7 +172,8 @@ func (r *runner) assign(node string) {
 		return
 	}
 	r.stopYielding()
-	if r.assignee = node; node != r.w.host.Name() {
+	r.assignee = node
+	if node != r.w.host.Name() {
 		ctx, cancel := context.WithCancel(r.ctx)
 		r.stopYielding = cancel
 		r.w.tasks.Go(func() { r.yield(ctx, node) })

@@ -142,7 +142,7 @@ func numbered(count int) []string {
 // indexOf returns the number that name is the usual form of, or -1.
 func indexOf(name string) int {
 	i, err := strconv.Atoi(name)
-	if err != nil || name[0] < '1' && name != "0" {
+	if err != nil || (name[0] < '1' && name != "0") {
 		return -1
 	}
 	return i
@@ -198,7 +198,7 @@ func (s *state) failures(shard string) (n int) {
 func (s *state) planner() (name string) {
 	var best *member
 	for n, m := range s.members {
-		if best == nil || best.Leaving && !m.Leaving || best.Leaving == m.Leaving && m.joined < best.joined {
+		if best == nil || (best.Leaving && !m.Leaving) || (best.Leaving == m.Leaving && m.joined < best.joined) {
 			name, best = n, m
 		}
 	}

@@ -95,7 +95,7 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	reporters := map[string]string{}
 	for node, m := range s.members {
 		for shard, t := range m.Troubles {
-			if t.State == Stuck || reporters[shard] == "" && s.assignee(shard) == node {
+			if t.State == Stuck || (reporters[shard] == "" && s.assignee(shard) == node) {
 				reporters[shard] = node
 			}
 		}

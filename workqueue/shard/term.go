@@ -145,7 +145,8 @@ func (g *Group) holders(ctx context.Context) (map[string]command.Owner, error) {
 			return nil, err
 		}
 		for _, l := range list.Locks {
-			if after = l.Name; len(l.Holders) > 0 {
+			after = l.Name
+			if len(l.Holders) > 0 {
 				all[strings.TrimPrefix(l.Name, g.prefix)] = l.Holders[0]
 			}
 		}

@@ -71,7 +71,8 @@ func (g *Group) mayShift(ctx context.Context) (bool, error) {
 // all got their locks by then, because of rule 1 of [term].
 func (t *term) loadShift(g *Group) (result tokenShift, err error) {
 	_, err = g.withShift(t.ctx, func(tx *kv.Tx, shift tokenShift) error {
-		if result = shift; shift.Widest == 0 || shift.Spec == t.specRev || t.count == 0 {
+		result = shift
+		if shift.Widest == 0 || shift.Spec == t.specRev || t.count == 0 {
 			return nil
 		}
 		if e, err := tx.Get(g.segment + "/" + specKey); err != nil || e.Rev != t.specRev {

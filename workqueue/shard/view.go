@@ -53,7 +53,7 @@ func (g *Group) follow() error {
 		case kv.Delete:
 			changes = append(changes, kv.Entry{Key: c.Entry.Key})
 		}
-		if complete := c.Kind == kv.Synced || c.Last && !c.Resynced; complete && (len(changes) > 0 || s.rev == 0 || c.Resynced) {
+		if complete := c.Kind == kv.Synced || (c.Last && !c.Resynced); complete && (len(changes) > 0 || s.rev == 0 || c.Resynced) {
 			s, changes = s.with(changes), nil
 			s.rev, s.err = max(c.Rev, 1), g.agree(s)
 			g.publish(s)

@@ -142,7 +142,8 @@ func (f *Bootstrapper) withoutOrphans(peers []config.Peer) []config.Peer {
 	}
 	kept := map[uint64]bool{0: true}
 	for _, p := range peers {
-		kept[p.Cluster] = kept[p.Cluster] || !p.NoDir || !p.Dead && !p.NonVoter
+		// A directory can come back even if its node is dead. A state in memory needs a living node that may vote.
+		kept[p.Cluster] = kept[p.Cluster] || !p.NoDir || (!p.Dead && !p.NonVoter)
 	}
 	return slices.DeleteFunc(slices.Clone(peers), func(p config.Peer) bool {
 		if !kept[p.Cluster] && !p.Dead && f.outwaited.Load() == nil { // its call tells its own lease

@@ -46,7 +46,7 @@ func (l *RemoteLink) closeExpress() {
 func (l *RemoteLink) runExpress(ctx context.Context) {
 	for wait.Await(ctx, wait.Forever, l.expressWanted, nil) {
 		room := l.ticket != 0 || len(l.client.cfg.Roster.Peers()) <= maxExpressPeers
-		if room && l.serveExpress(ctx) || !wait.Sleep(ctx, expressRetry) {
+		if (room && l.serveExpress(ctx)) || !wait.Sleep(ctx, expressRetry) {
 			return
 		}
 	}

@@ -117,7 +117,7 @@ func (c *Client) answered(l link, k *call, now time.Duration) {
 		k.parcel = flow.Parcel{}
 	}
 	// It went through the leader's queue of writes, behind whatever earlier links had left there.
-	queued := k.line == flow.Writes || k.releases() && !k.express
+	queued := k.line == flow.Writes || (k.releases() && !k.express)
 	if queued && k.link == l && k.err == nil && k.result.Code != command.Invalid {
 		c.strays = false
 	}
@@ -126,7 +126,7 @@ func (c *Client) answered(l link, k *call, now time.Duration) {
 // abandon takes note of a call that was given up. If the leader may still apply it, it keeps its
 // room until the answer comes. c.mu is held.
 func (c *Client) abandon(k *call) {
-	c.strays = c.strays || k.unsure && k.line != flow.Prompt
+	c.strays = c.strays || (k.unsure && k.line != flow.Prompt)
 	switch {
 	case !k.inFlight():
 	case k.link != nil && k.stage.Load() == left:
@@ -145,7 +145,8 @@ func (k *call) inFlight() bool { return k.parcel != flow.Parcel{} }
 func (c *Client) longestHeld(now time.Duration) (longest time.Duration) {
 	for line := range c.gates {
 		g := &c.gates[line]
-		if g.queue = slices.DeleteFunc(g.queue, func(k *call) bool { return !k.held }); len(g.queue) > 0 {
+		g.queue = slices.DeleteFunc(g.queue, func(k *call) bool { return !k.held })
+		if len(g.queue) > 0 {
 			longest = max(longest, now-g.queue[0].heldAt)
 		}
 	}

@@ -38,7 +38,8 @@ func (c *Client) review(l link) {
 		inUse = inUse || k.express
 	}
 	c.reviewed = c.last
-	if c.congested = now < c.congestedUntil && l.openExpress(); c.congested {
+	c.congested = now < c.congestedUntil && l.openExpress()
+	if c.congested {
 		c.promote(l)
 	} else if now >= c.congestedUntil && !inUse {
 		l.closeExpress()
@@ -78,7 +79,7 @@ func (c *Client) overtakes(k *call) bool {
 	if !c.congested || !k.prompt {
 		return false
 	}
-	return !k.releases() || len(c.calls)+len(c.abandoned) <= maxSearched && !c.precedence().precede(k)
+	return !k.releases() || (len(c.calls)+len(c.abandoned) <= maxSearched && !c.precedence().precede(k))
 }
 
 func (k *call) releases() bool { return flow.Releases(k.op) }
@@ -87,7 +88,7 @@ func (k *call) releases() bool { return flow.Releases(k.op) }
 // depend on. Ready reads the empty key.
 func promptQuery(q *command.Query) bool {
 	return q.Kind == command.QueryWait || q.Kind == command.QuerySession || q.Kind == command.QueryVersion ||
-		q.Kind == command.QueryKey && q.Name == ""
+		(q.Kind == command.QueryKey && q.Name == "")
 }
 
 // precedence describes the unanswered writes that releases must not overtake, each kind by its
@@ -131,7 +132,7 @@ func (c *Client) precedence() *precedence {
 // precede reports whether an earlier write must be applied before the release k.
 func (p *precedence) precede(k *call) bool {
 	id, ok := p.scopes[flow.Ends(k.session, k.holds())]
-	return p.all < k.id || ok && id < k.id
+	return p.all < k.id || (ok && id < k.id)
 }
 
 // holds returns the holds that a command needs or ends. It decodes the command on first use,

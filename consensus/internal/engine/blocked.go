@@ -98,7 +98,8 @@ func (e *Engine) outlast(ctx context.Context, what string, op func() error) erro
 			return err
 		}
 		e.storageWaits(what, err)
-		if wait.Await(ctx, time.Second, nil, nil); ctx.Err() != nil {
+		wait.Await(ctx, time.Second, nil, nil)
+		if ctx.Err() != nil {
 			return nil
 		}
 	}

@@ -132,14 +132,15 @@ func (r *vettedRoster) run(ctx context.Context) {
 				v = &vetting{boot: p.Boot}
 			}
 			present[p.Name] = v
-			claims := p.Voter || p.Leader || p.Eligible && p.Phase == config.PhaseFresh || r.leads && !p.NonVoter
+			claims := p.Voter || p.Leader || (p.Eligible && p.Phase == config.PhaseFresh) || (r.leads && !p.NonVoter)
 			if claims && !p.Dead && !v.busy && !time.Now().Before(v.next) {
 				v.busy = true
 				name := p.Name
 				wg.Go(func() { r.vet(ctx, name, v) })
 			}
 		}
-		if r.known = present; news {
+		r.known = present
+		if news {
 			r.broadcast()
 		}
 		r.mu.Unlock()

@@ -20,7 +20,7 @@ type retiredLog struct {
 func (e *Engine) dropRetiredLog(r *retiredLog) {
 	id := e.founder.Identity()
 	g := id.State.Decided
-	if e.cfg.Dir == "" || g == nil || g.Has(id.RaftID) || e.Err() != nil || r.checked == id && !r.exists {
+	if e.cfg.Dir == "" || g == nil || g.Has(id.RaftID) || e.Err() != nil || (r.checked == id && !r.exists) {
 		return
 	}
 	opts := wal.Options{FS: e.store.FS, Dir: e.store.LogDir(), Cluster: g.Hash(), RaftID: id.RaftID}
@@ -29,12 +29,14 @@ func (e *Engine) dropRetiredLog(r *retiredLog) {
 		if err != nil && !errors.Is(err, wal.ErrForeign) {
 			return // the next call tries again
 		}
-		if r.checked, r.exists = id, exists && err == nil; !r.exists {
+		r.checked, r.exists = id, exists && err == nil
+		if !r.exists {
 			return
 		}
 	}
 	s := e.quorumStatus()
 	replaced := e.member() != nil || s.Tolerates > 0
+	// Without a leader the old log may be the only copy of some writes, so not even a full disk justifies deleting it.
 	if _, full := e.blocked.state(); !replaced && (!full || s.Leader == "") {
 		return
 	}

@@ -43,7 +43,8 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 			e.census.obstacle.Store(nil)
 		} else if time.Since(asked) >= censusInterval {
 			err := e.considerRevival(ctx, &attempt)
-			if asked = time.Now(); err == nil || errors.Is(err, forming.ErrQuorum) {
+			asked = time.Now()
+			if err == nil || errors.Is(err, forming.ErrQuorum) {
 				e.census.obstacle.Store(nil)
 				continue
 			}
@@ -51,7 +52,8 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 			if logged.IsZero() {
 				logged = asked
 			} else if time.Since(logged) >= time.Minute && !isWait(err) {
-				if logged = asked; errors.Is(err, forming.ErrUncertain) {
+				logged = asked
+				if errors.Is(err, forming.ErrUncertain) {
 					err = fmt.Errorf("%w; %s, and %s", err, e.silenceAdvice(), confirmAdvice)
 				}
 				e.cfg.Logger.Warn("consensus: there is no leader, and the cluster cannot continue by itself", "node", e.cfg.Name, "why", display.Error(err))
@@ -129,12 +131,13 @@ func (e *Engine) decide(ctx context.Context, a *revivalAttempt, probe bool) (d d
 func (e *Engine) considerRevival(ctx context.Context, a *revivalAttempt) error {
 	d, err := e.decide(ctx, a, false)
 	switch {
-	case a.failed != nil && (isWait(err) || err == nil && time.Now().Before(a.retryAt)):
+	case a.failed != nil && (isWait(err) || (err == nil && time.Now().Before(a.retryAt))):
 		return a.failed
 	case err != nil:
 		return err
 	}
-	if a.failed = e.revive(ctx, a, d); a.failed != nil && ctx.Err() == nil {
+	a.failed = e.revive(ctx, a, d)
+	if a.failed != nil && ctx.Err() == nil {
 		a.retryAt = time.Now().Add(e.cfg.ReviveAfter) // not at once, since it may read a large backup
 		e.cfg.Logger.Error("consensus: this node could not continue the cluster, and will try again", "node", e.cfg.Name, "err", display.Error(a.failed))
 	}

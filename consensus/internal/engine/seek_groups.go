@@ -135,7 +135,7 @@ func (s *groupSeeker) learnLineage(ctx context.Context, own forming.Standing) {
 		return
 	}
 	other, err := s.e.meetMember(ctx, leader)
-	if voter.RemoteCode(err) == transport.NotFound || err == nil && other.Group == own.Group && other.Lineage.Known() {
+	if voter.RemoteCode(err) == transport.NotFound || (err == nil && other.Group == own.Group && other.Lineage.Known()) {
 		s.learnedIn = term
 	}
 }
@@ -143,7 +143,7 @@ func (s *groupSeeker) learnLineage(ctx context.Context, own forming.Standing) {
 // meetRivals meets one node that may belong to another group, and now and then a seed that is no member.
 // Only replicas and stranded nodes do, because no other meeting can have a consequence.
 func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
-	if own.Superseded || !own.HasState && !own.Unseeded && own.Leaderless < forming.Stranded {
+	if own.Superseded || (!own.HasState && !own.Unseeded && own.Leaderless < forming.Stranded) {
 		return
 	}
 	peers := s.e.cfg.Roster.Peers()
@@ -184,7 +184,8 @@ func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seed
 func (s *groupSeeker) callSeeds(ctx context.Context, own forming.Standing, seeds []netip.AddrPort) {
 	count := 3
 	if own.Leaderless == 0 {
-		if count = 1; !own.Leads || s.seedVotes(seeds) {
+		count = 1
+		if !own.Leads || s.seedVotes(seeds) {
 			return
 		}
 	}
@@ -250,7 +251,8 @@ func (s *groupSeeker) meet(ctx context.Context, addr netip.AddrPort) {
 			delete(s.answered, at)
 		}
 	}
-	if s.lastAnswer = time.Now(); !repeated {
+	s.lastAnswer = time.Now()
+	if !repeated {
 		s.answered[addr] = s.lastAnswer
 	}
 	s.mu.Unlock()

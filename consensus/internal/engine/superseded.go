@@ -25,7 +25,7 @@ func (e *Engine) hideSuperseded(s *Status) {
 	for _, seat := range seats {
 		now, runs := running[seat.Name]
 		// Without a replica, the seats may be older than what gossip says.
-		if !runs || now.RaftID == seat.ID || member == nil && now.Voter {
+		if !runs || now.RaftID == seat.ID || (member == nil && now.Voter) {
 			continue
 		}
 		// A voter that is being replaced is in Voters until the change has ended.

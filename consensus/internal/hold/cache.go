@@ -48,12 +48,12 @@ func cacheOf(k *session.Keeper, needed bool) *cache {
 func (c *cache) accept(h *Hold) bool {
 	reusable := h.reusable()
 	c.mu.Lock()
-	if h.accepted || reusable && h.kept.park() {
+	if h.accepted || (reusable && h.kept.park()) {
 		h.accepted = true
 		c.mu.Unlock()
 		return true
 	}
-	contended := h.queued || h.kept != nil && h.kept.recalled
+	contended := h.queued || (h.kept != nil && h.kept.recalled)
 	if h.kept != nil {
 		h.kept.remove()
 	}
@@ -84,7 +84,8 @@ func (c *cache) untrack(h *Hold, done chan struct{}) {
 	c.backlog--
 	for name := range h.names {
 		rest := slices.DeleteFunc(c.releasing[name], func(o chan struct{}) bool { return o == done })
-		if c.releasing[name] = rest; len(rest) == 0 {
+		c.releasing[name] = rest
+		if len(rest) == 0 {
 			delete(c.releasing, name)
 		}
 	}

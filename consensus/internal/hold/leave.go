@@ -53,7 +53,8 @@ func (h *Hold) protect(n int32) {
 func (h *Hold) stop(now bool) {
 	h.mu.Lock()
 	h.stopDue = true
-	if h.cause != nil || !now && h.busy > 0 {
+	// A function that runs under the hold may finish first, because stopping the hold would end its context.
+	if h.cause != nil || (!now && h.busy > 0) {
 		h.mu.Unlock()
 		return
 	}

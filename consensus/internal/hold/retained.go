@@ -107,7 +107,8 @@ func (k *retained) tick() {
 	k.cache.mu.Lock()
 	k.ticks++
 	expired := k.idle && k.ticks >= idleTicks
-	if k.ticking = k.idle && !expired && !k.recalled; k.ticking {
+	k.ticking = k.idle && !expired && !k.recalled
+	if k.ticking {
 		k.timer.Reset(k.terms.idle / idleTicks)
 	}
 	k.cache.mu.Unlock()

@@ -135,10 +135,11 @@ func (p *poll) pause(ctx context.Context) bool {
 func (qs *Queues) complete(q *queue, claim *command.Turn, writes bool) (send, isNew bool) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	if claim.ID, isNew = q.claim.ID, len(q.claim.Keys) == 0; isNew {
+	claim.ID, isNew = q.claim.ID, len(q.claim.Keys) == 0
+	if isNew {
 		claim.ID = rand.Uint64()
 	}
 	repeats := q.claim.Again || slices.Equal(claim.Keys, q.served)
-	claim.Again = repeats && (claim.Again || q.callers > 1 || writes && q.reused && q.rivals)
+	claim.Again = repeats && (claim.Again || q.callers > 1 || (writes && q.reused && q.rivals))
 	return !claim.Again || !q.claim.Again || claim.Length != q.claim.Length || !slices.Equal(claim.Keys, q.claim.Keys), isNew
 }

@@ -98,7 +98,8 @@ func (qs *Queues) join(keys []string, contended string) *queue {
 func (qs *Queues) leave(q *queue, linger time.Duration) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	if q.callers--; q.callers > 0 {
+	q.callers--
+	if q.callers > 0 {
 		return
 	}
 	var timer *time.Timer

@@ -112,7 +112,8 @@ func (l *leaving) dismiss(id uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, known := l.notices[id]
-	if n.dismissed = n.intent&LeaveDrained != 0; known {
+	n.dismissed = n.intent&LeaveDrained != 0
+	if known {
 		l.notices[id] = n
 	}
 	return n.dismissed
@@ -159,7 +160,8 @@ func (v *Voter) markLeaving(view *voters.View, members []config.Peer) {
 		node := &view.Nodes[i]
 		node.Leaving, node.Drained = true, node.Drained || n.intent&LeaveDrained != 0
 		node.Permanent, node.Urgent = n.intent&LeavePermanent != 0, n.intent&LeaveUrgent != 0
-		view.Busy = view.Busy || seat >= 0 && len(view.Nodes) > 1 && time.Since(n.first) < gatherTicks*v.pace.Tick
+		// Nodes often stop together, and a vote should not move to one whose notice is still on its way.
+		view.Busy = view.Busy || (seat >= 0 && len(view.Nodes) > 1 && time.Since(n.first) < gatherTicks*v.pace.Tick)
 	}
 }
 

@@ -74,7 +74,7 @@ func (g *guard) relation(id command.SessionID) relation {
 	future := v.machine.Unissued(uint64(id))
 	v.mu.RUnlock()
 	switch {
-	case node == g.who.Name || node == "" && !future || g.access.Allows(g.who, permit.Admin):
+	case node == g.who.Name || (node == "" && !future) || g.access.Allows(g.who, permit.Admin):
 		return harmless
 	case node == "":
 		return unissued
@@ -385,7 +385,7 @@ func (srv *Server) relayHello(ctx context.Context, hello []byte) []byte {
 // the leader it could write any entry.
 func (v *Voter) callerGuard(ctx context.Context, st *transport.Stream, first byte, name string, certificate []byte) (*guard, bool) {
 	g := v.guardOf(ctx)
-	if g == nil || first != protocol.FrameRelayed && !st.Aside() { // every release relays aside
+	if g == nil || (first != protocol.FrameRelayed && !st.Aside()) { // every release relays aside
 		return g, true
 	}
 	if g.access.Cluster(g.who, permit.Vote) != nil {

@@ -44,7 +44,8 @@ func (b *readBeats) hear(m *raftpb.Message, conf *raftpb.ConfState) {
 		len(conf.GetVotersOutgoing()) > 0 || !slices.Contains(voters, from) || slices.Contains(b.answered, from) {
 		return
 	}
-	if b.answered = append(b.answered, from); len(b.answered) >= len(voters)/2 {
+	b.answered = append(b.answered, from)
+	if len(b.answered) >= len(voters)/2 {
 		b.quick, b.answered, b.round = b.answered, b.quick[:0], nil
 	}
 }

@@ -105,7 +105,7 @@ func (srv *Server) answerNextLeader(ctx context.Context, from transport.Peer, re
 	for {
 		term, leader, changed := srv.hint.Read()
 		answer, err := srv.answerLeader(ctx, from, hash)
-		if err != nil || term > after && leader != "" || !wait.Await(ctx, wait.Forever, changed, nil) {
+		if err != nil || (term > after && leader != "") || !wait.Await(ctx, wait.Forever, changed, nil) {
 			return answer, err
 		}
 	}

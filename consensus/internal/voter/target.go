@@ -13,7 +13,7 @@ import (
 func (v *Voter) targetVoters(view *voters.View) int {
 	counts := map[uint64]bool{}
 	for _, n := range view.Nodes {
-		counts[n.ID] = n.ID == view.Self || n.Alive && !n.Leaving && !n.NonVoter
+		counts[n.ID] = n.ID == view.Self || (n.Alive && !n.Leaving && !n.NonVoter)
 	}
 	var settings []voters.Setting
 	floor := 1

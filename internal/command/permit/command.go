@@ -204,7 +204,7 @@ func (r *Request) txn(m *command.Txn) {
 		switch op.Kind {
 		case command.KeyPut, command.KeyDelete, command.KeyUpdate, command.KeyTouch:
 			// At a pinned version, all builds must refuse a newer operation in the same way.
-			r.unknown = r.unknown || r.pinned != 0 && !op.Kind.Known(r.pinned)
+			r.unknown = r.unknown || (r.pinned != 0 && !op.Kind.Known(r.pinned))
 			r.name(Write, Key, op.Key)
 			if op.WantOld {
 				r.name(Read, Key, op.Key)
@@ -259,7 +259,7 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 	case command.OpQueue:
 		var m command.Declaration
 		r.decode(c, &m)
-		if m.Worker || m.Withdraw && clusterVersion >= version.Second {
+		if m.Worker || (m.Withdraw && clusterVersion >= version.Second) {
 			r.name(Work, Queue, m.Queue)
 		} else {
 			r.name(Write, Queue, m.Queue)

@@ -46,7 +46,7 @@ func (c *Call) End(err error) {
 func (s *Set) Leader(name string, term uint64) {
 	l := observe.Leader{Name: name, Term: term, Node: s.cfg.Node}
 	s.mu.Lock()
-	same := l == s.leader || name == "" && s.leader.Name == ""
+	same := l == s.leader || (name == "" && s.leader.Name == "")
 	s.leader = l
 	s.mu.Unlock()
 	if same {

@@ -42,7 +42,8 @@ func (l *Lock) Wait(ctx context.Context) context.Context {
 		if hook := l.set.cfg.Hooks[i].Wait; hook != nil {
 			l.set.guard("Wait", func() {
 				values, done := hook(ctx, l.describe(0))
-				if ctx = WithValues(ctx, values); done != nil {
+				ctx = WithValues(ctx, values)
+				if done != nil {
 					l.ends = append(l.ends, done)
 				}
 			})
@@ -93,7 +94,8 @@ func (l *Lock) Hold(ctx context.Context, h *Hold, token uint64) {
 		if hook := l.set.cfg.Hooks[i].Hold; hook != nil {
 			l.set.guard("Hold", func() {
 				values, done := hook(k.values, l.describe(token))
-				if k.values = WithValues(k.values, values); done != nil {
+				k.values = WithValues(k.values, values)
+				if done != nil {
 					k.ends = append(k.ends, done)
 				}
 			})

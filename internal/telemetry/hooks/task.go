@@ -48,7 +48,8 @@ func (s *Set) Submit(ctx context.Context, queue string, count int) (context.Cont
 		if hook := s.cfg.Hooks[i].Submit; hook != nil {
 			s.guard("Submit", func() {
 				values, done := hook(ctx, t)
-				if ctx = WithValues(ctx, values); done != nil {
+				ctx = WithValues(ctx, values)
+				if done != nil {
 					b.ends = append(b.ends, done)
 				}
 			})
@@ -79,7 +80,8 @@ func (s *Set) Attempt(ctx context.Context, t observe.Task, carry string) (contex
 		if hook := s.cfg.Hooks[i].Attempt; hook != nil {
 			s.guard("Attempt", func() {
 				values, done := hook(ctx, t)
-				if ctx = WithValues(ctx, values); done != nil {
+				ctx = WithValues(ctx, values)
+				if done != nil {
 					a.ends = append(a.ends, done)
 				}
 			})

@@ -15,7 +15,8 @@ func (q *Queue) DropDead(n uint64) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.dead.dropped += n; n > 0 {
+	q.dead.dropped += n
+	if n > 0 {
 		q.dead.lastDrop = time.Now()
 	}
 }

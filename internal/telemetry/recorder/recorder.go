@@ -169,7 +169,7 @@ func (r *Recorder) Leader(name string, term uint64) {
 		r.inTouch = true
 		r.leaderless += r.now() - r.lostAt
 	}
-	if r.leader != "" && (name != r.leader || r.term != 0 && term > r.term) {
+	if r.leader != "" && (name != r.leader || (r.term != 0 && term > r.term)) {
 		r.changes++
 	}
 	r.leader, r.term = name, max(term, r.term)

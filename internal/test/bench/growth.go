@@ -20,7 +20,8 @@ import (
 // openClatter starts three voters in this process, of which the first leads.
 func (b *bench) openClatter(ctx context.Context) (*clatterCluster, error) {
 	c, err := newClatter(b.Dir)
-	if b.cluster = c; err != nil {
+	b.cluster = c
+	if err != nil {
 		return nil, err
 	}
 	if err := c.grow(ctx, members, false); err != nil {

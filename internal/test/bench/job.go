@@ -49,7 +49,8 @@ func runJob(ctx context.Context, j job) (err error) {
 	}
 	defer func() { err = errors.Join(err, b.close(), os.RemoveAll(b.Dir)) }()
 	for _, r := range rows {
-		if b.row = r.name; !slices.Contains(j.Rows, r.name) {
+		b.row = r.name
+		if !slices.Contains(j.Rows, r.name) {
 			continue
 		}
 		b.results, b.Settings = nil, j.Settings

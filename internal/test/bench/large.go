@@ -16,7 +16,8 @@ func largeCluster(size int) measurement {
 	return func(ctx context.Context, b *bench) error {
 		began := time.Now()
 		c, err := newClatter(b.Dir)
-		if b.cluster = c; err != nil {
+		b.cluster = c
+		if err != nil {
 			return err
 		}
 		if _, err := c.launchApps(ctx, c.layout); err != nil {

@@ -53,7 +53,8 @@ func (w Window) run(ctx context.Context, callers int, op operation) (Tally, erro
 				}
 				if w.Timed {
 					took := time.Since(last)
-					if last = last.Add(took); counts {
+					last = last.Add(took)
+					if counts {
 						t.Latencies = append(t.Latencies, took)
 					}
 				}
@@ -136,7 +137,8 @@ func (b *bench) measureLoad(run func(Window) (Tally, error)) (load, error) {
 		cpu = cpuTime(b.cluster.running()) - before
 	})
 	t, err := run(w)
-	if wg.Wait(); err != nil {
+	wg.Wait()
+	if err != nil {
 		return load{}, err
 	}
 	if t.Operations == 0 {

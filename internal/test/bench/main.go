@@ -56,7 +56,7 @@ func run(ctx context.Context) error {
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q: select rows with -rows", flag.Arg(0))
-	case *rounds < 0 || *rounds == 0 && *publishing || s.Kills < 1 || s.Time <= 0:
+	case *rounds < 0 || (*rounds == 0 && *publishing) || s.Kills < 1 || s.Time <= 0:
 		return errors.New("-rounds, -kills and -time must be positive")
 	case *resume && !*publishing:
 		return errors.New("-resume needs -publish")

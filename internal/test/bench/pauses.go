@@ -49,7 +49,7 @@ func (d *deployment) snapshotsSince(t time.Time) (bool, error) {
 	for i := range members {
 		found := false
 		err := filepath.Walk(filepath.Join(d.layout.Dir, memberName(i)), func(path string, info fs.FileInfo, err error) error {
-			found = found || err == nil && filepath.Ext(path) == ".snap" && info.ModTime().After(t)
+			found = found || (err == nil && filepath.Ext(path) == ".snap" && info.ModTime().After(t))
 			if errors.Is(err, fs.ErrNotExist) { // the member has just deleted it
 				return nil
 			}

@@ -37,7 +37,7 @@ func (p *plan) selectRows(names []string) error {
 		return slices.Contains(names, "all") || slices.Contains(names, name) || slices.Contains(names, group)
 	}
 	for _, r := range rows {
-		if named(r.name) || r.headline && (slices.Contains(names, "readme") || slices.Contains(names, "page")) {
+		if named(r.name) || (r.headline && (slices.Contains(names, "readme") || slices.Contains(names, "page"))) {
 			p.rows = append(p.rows, r)
 		} else if !r.extra && slices.Contains(names, "page") {
 			p.rows = append(p.rows, r)

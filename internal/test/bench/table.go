@@ -163,7 +163,7 @@ func format(value float64, unit string) string {
 
 // rounded keeps so many significant digits, and separates thousands.
 func rounded(value float64, significant int) string {
-	if value <= 0 || value < 10 && significant > 2 && value == math.Trunc(value) { // a count
+	if value <= 0 || (value < 10 && significant > 2 && value == math.Trunc(value)) { // a count
 		return fmt.Sprintf("%.3g", value)
 	}
 	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(value, 'e', significant-1, 64), "e")

@@ -37,7 +37,7 @@ func durableTasks(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
-		if pass > warmUps && handling >= b.Settings.Time*2/3 || pass == mostPasses {
+		if (pass > warmUps && handling >= b.Settings.Time*2/3) || pass == mostPasses {
 			return b.reportLoad(l, fmt.Sprintf("(%d tasks in %.1f s)", l.Operations, float64(l.Operations)/l.rate))
 		}
 		length := b.Settings.Time

@@ -45,7 +45,8 @@ func (h *History) Check() error {
 	for _, name := range slices.Sorted(maps.Keys(checkers)) {
 		count := 0
 		checkers[name](h, func(violation string, evidence ...event.Event) {
-			if count++; count > shown {
+			count++
+			if count > shown {
 				return
 			}
 			for _, e := range evidence {

@@ -19,7 +19,8 @@ func checkLimiters(h *History, fail report) {
 					continue
 				}
 				length := last.End - first.Start
-				if count++; count > event.LimitBurst+int(length/event.LimitInterval) {
+				count++
+				if count > event.LimitBurst+int(length/event.LimitInterval) {
 					fail(fmt.Sprintf("%d calls were admitted in %v", count, length), first, *last)
 					break
 				}

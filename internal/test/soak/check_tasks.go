@@ -37,7 +37,8 @@ func checkSchedules(h *History, fail report) {
 		case a.N == b.N && a.ID != b.ID:
 			fail("a tick has two tasks", a, b)
 		case b.N > a.N+1 && h.complete():
-			if excused -= b.N - a.N - 1; excused < 0 {
+			excused -= b.N - a.N - 1
+			if excused < 0 {
 				fail("a tick is missing", a, b)
 			}
 		}

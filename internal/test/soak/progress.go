@@ -90,7 +90,7 @@ func (h *History) currentList(lookup event.Event, procs []string, since time.Dur
 		if !slices.Contains(lookup.List, e.ID) || slices.Contains(procs, e.ID) {
 			return false
 		}
-		return !slices.Contains(procs, e.Proc) || e.End <= since && (e.Kind == event.Deregister || e.Err != "")
+		return !slices.Contains(procs, e.Proc) || (e.End <= since && (e.Kind == event.Deregister || e.Err != ""))
 	}
 	return lookup.Start > since && !slices.ContainsFunc(procs, missing) &&
 		!slices.ContainsFunc(h.byKind[event.Register], outdated) && !slices.ContainsFunc(h.byKind[event.Deregister], outdated)

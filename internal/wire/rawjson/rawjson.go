@@ -26,7 +26,8 @@ func nesting(c byte) int {
 func next(doc []byte, from int) (start, end int) {
 	for start = from; start < len(doc) && isSeparator(doc[start]); start++ {
 	}
-	switch end = start + 1; {
+	end = start + 1
+	switch {
 	case start >= len(doc):
 		return len(doc), len(doc)
 	case doc[start] == '"':
@@ -49,7 +50,8 @@ func Measure(doc []byte) (elements, depth int) {
 	level := 0
 	for start, end := next(doc, 0); start < end; start, end = next(doc, end) {
 		step := nesting(doc[start])
-		if level += step; step >= 0 {
+		level += step
+		if step >= 0 {
 			elements, depth = elements+1, max(depth, level)
 		}
 	}
@@ -66,7 +68,8 @@ func Items(doc []byte) iter.Seq2[int, []byte] {
 			if level == 0 {
 				from = start
 			}
-			if level += nesting(doc[start]); level < 0 || level == 0 && !yield(from, doc[from:end]) {
+			level += nesting(doc[start])
+			if level < 0 || (level == 0 && !yield(from, doc[from:end])) {
 				return
 			}
 		}
@@ -92,7 +95,7 @@ func Members(doc []byte) iter.Seq2[[]byte, []byte] {
 
 // IsNumber reports whether a value is a number.
 func IsNumber(value []byte) bool {
-	return len(value) > 0 && (value[0] == '-' || '0' <= value[0] && value[0] <= '9')
+	return len(value) > 0 && (value[0] == '-' || ('0' <= value[0] && value[0] <= '9'))
 }
 
 // Numbers yields the numbers at any depth.

@@ -168,7 +168,8 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		addrs.DNS = duties.udp.LocalAddr().String()
 		started += ", with DNS at " + addrs.DNS
 	}
-	if addrs.API = api.Addr(); addrs.API != "" {
+	addrs.API = api.Addr()
+	if addrs.API != "" {
 		started += ", with the API at " + addrs.API
 		ctx = api.Start(ctx, n)
 	}
@@ -193,7 +194,8 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	cfg.Logger.Info("the node is leaving", "node", n.Name(), "cause", context.Cause(ctx))
 	awaitDuties()
 	registering.Wait()
-	if err = n.Leave(leave); !interrupted(ctx) {
+	err = n.Leave(leave)
+	if !interrupted(ctx) {
 		err = errors.Join(context.Cause(ctx), err)
 	}
 	if errors.Is(err, errGatewayFlags) {

@@ -122,7 +122,8 @@ func (a *app) readBackup(ctx context.Context, path string, keys node.BackupConfi
 		in, size := a.stdin, int64(0)
 		if path != "-" {
 			f, err := os.Open(path)
-			if l.err = err; err != nil {
+			l.err = err
+			if err != nil {
 				return
 			}
 			defer func() { _ = f.Close() }()
@@ -132,7 +133,8 @@ func (a *app) readBackup(ctx context.Context, path string, keys node.BackupConfi
 			in = f
 		}
 		bar.begin("Verifying")
-		if in, l.err = keys.Decrypt(io.TeeReader(in, bar.counter(size))); l.err == nil {
+		in, l.err = keys.Decrypt(io.TeeReader(in, bar.counter(size)))
+		if l.err == nil {
 			l.info, l.err = node.InspectBackup(io.TeeReader(in, &l.file))
 		}
 	}()

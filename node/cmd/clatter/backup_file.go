@@ -38,7 +38,8 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 	w := &backupWriter{progress: a.newProgress()}
 	defer w.progress.end()
 	if path == "-" {
-		if w.out = a.stdout; isTerminal(a.stdout) {
+		w.out = a.stdout
+		if isTerminal(a.stdout) {
 			return 0, usageErrorf("standard output is a terminal, and a backup is binary: give a file name")
 		}
 		return 0, write(w)

@@ -79,7 +79,8 @@ func (e clusterEvent) String() string {
 		detail = "was the leader in " + detail
 	}
 	if e.Member != nil {
-		if detail = e.Member.Addr; e.Member.Voter {
+		detail = e.Member.Addr
+		if e.Member.Voter {
 			detail += ", voter"
 		}
 	}

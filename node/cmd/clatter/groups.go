@@ -34,7 +34,8 @@ func groupsListCommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if all = append(all, groups...); q.Groups > inspect.MaxPage {
+				all = append(all, groups...)
+				if q.Groups > inspect.MaxPage {
 					a.note("Queue %s has %d groups; only the oldest are listed.", display.Quote(q.Name), q.Groups)
 				}
 			}

@@ -48,7 +48,8 @@ func viewOfKey(key string, rev kv.Rev) keyView {
 
 func viewOfEntry(e kv.Entry, msgpack bool) keyView {
 	v := viewOfKey(e.Key, e.Rev)
-	switch v.Created = e.Created; {
+	v.Created = e.Created
+	switch {
 	case e.Rev == 0: // a directory
 	case msgpack:
 		v.Value = inspect.ToJSON(e.Value)

@@ -43,7 +43,8 @@ func (k *keyRange) check(cmd *cobra.Command, args []string) error {
 
 func (k *keyRange) scan(ctx context.Context, store *kv.KV, prefix string) iter.Seq2[kv.Entry, error] {
 	r := k.Range
-	switch r.Prefix = prefix; {
+	r.Prefix = prefix
+	switch {
 	case k.after == "":
 	case r.Reverse:
 		r.End = min(cmp.Or(r.End, k.after), k.after)
@@ -60,7 +61,8 @@ func (k *keyRange) scan(ctx context.Context, store *kv.KV, prefix string) iter.S
 				k.last = last
 				return
 			}
-			if count, last = count+1, e.Key; !yield(e, err) {
+			count, last = count+1, e.Key
+			if !yield(e, err) {
 				return
 			}
 		}

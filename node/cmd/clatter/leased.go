@@ -182,7 +182,8 @@ func (r *leasedRun) once(ctx context.Context, n *node.Node, c *supervise.Command
 	// A session ends for its owner this long before 0.9 TTL, to let functions stop. The cluster waits for 1.1 TTL.
 	margin := min(r.ttl/10, time.Second)
 	c.Deadline = func() time.Time { return s.Deadline().Add(margin) }
-	if result, err = supervise.Run(c, guardName); result.Stopped {
+	result, err = supervise.Run(c, guardName)
+	if result.Stopped {
 		why := context.Cause(l.ctx)
 		select {
 		case <-l.asked:

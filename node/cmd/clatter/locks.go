@@ -142,7 +142,7 @@ func findLock(ctx context.Context, n *node.Node, name string, semaphore bool) (l
 	switch {
 	case err != nil:
 		return l, err
-	case s.Holding+s.Waiting > 0 || s.Permits > 0 && !remembered:
+	case s.Holding+s.Waiting > 0 || (s.Permits > 0 && !remembered):
 		return lockView{kindSemaphore, s}, nil
 	case remembered:
 		return l, nil
@@ -283,7 +283,7 @@ stays taken for holders that are gone, after a restore or for a lock delay.`,
 				if err != nil {
 					return err
 				}
-				if delayOnly && now.Delay == 0 || !delayOnly && !slices.Equal(now.Holders, l.Holders) {
+				if (delayOnly && now.Delay == 0) || (!delayOnly && !slices.Equal(now.Holders, l.Holders)) {
 					return withExit(exitConflict, fmt.Errorf("the holders of %s have changed, so nothing was revoked", what))
 				}
 			}

@@ -28,7 +28,8 @@ func wrapNumbers(cmd *cobra.Command) {
 		if f.Value.Type() != "duration" {
 			return
 		}
-		if f.Value = (durationFlag{f.Value}); f.DefValue == "0s" {
+		f.Value = (durationFlag{f.Value})
+		if f.DefValue == "0s" {
 			f.DefValue = "0" // which the help leaves out
 		}
 	}

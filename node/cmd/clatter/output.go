@@ -137,7 +137,8 @@ func (t *table) add(values ...any) {
 		default:
 			row[i].text = fmt.Sprint(v)
 		}
-		if row[i].text = display.Text(row[i].text); row[i].text == "" {
+		row[i].text = display.Text(row[i].text)
+		if row[i].text == "" {
 			row[i].text = "-"
 		}
 	}
@@ -162,7 +163,7 @@ func writeTables(w io.Writer, colored bool, tables ...*table) error {
 const maxColumn = 80
 
 func (t *table) lines(colored bool) []string {
-	if t.empty != "" && (len(t.rows) == 0 || t.header && len(t.rows) == 1) {
+	if t.empty != "" && (len(t.rows) == 0 || (t.header && len(t.rows) == 1)) {
 		return []string{display.Text(t.empty)}
 	}
 	var widths []int

@@ -87,7 +87,8 @@ func (p *progressBar) end() {
 func (p *progressBar) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if change(); p.out == nil || p.step == "" || p.ended {
+	change()
+	if p.out == nil || p.step == "" || p.ended {
 		return
 	}
 	line := p.step

@@ -119,7 +119,7 @@ func sagasAbortCommand(a *app) *cobra.Command {
 			if force {
 				abort, risk = in.ForceUndo, ", even past its point of no return"
 			}
-			if r.CanAbort || force && r.Status != saga.Done { // otherwise Abort says why not
+			if r.CanAbort || (force && r.Status != saga.Done) { // otherwise Abort says why not
 				if err := a.confirm(ctx, "Undo run %s of saga %s from step %s%s", display.Quote(id), display.Quote(name), display.Quote(r.Step), risk); err != nil {
 					return err
 				}

@@ -29,7 +29,7 @@ func sessionsListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			all = slices.DeleteFunc(all, func(s session.Info) bool { return s.Node == n.Name() || of != "" && s.Node != of })
+			all = slices.DeleteFunc(all, func(s session.Info) bool { return s.Node == n.Name() || (of != "" && s.Node != of) })
 			t := newTable("ID", "NODE", "TTL", "LEFT", "AGE", "HOLDS", "WAITS", "STATE")
 			t.empty = "No sessions."
 			for _, s := range all {

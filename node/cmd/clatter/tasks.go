@@ -110,14 +110,15 @@ func excerpt(text string) string {
 func (a *app) searchTasks(ctx context.Context, in *inspect.Inspector, queue string, s inspect.Search) (inspect.Page, error) {
 	all, limit := inspect.Page{Tasks: []inspect.Task{}}, s.Limit
 	for {
-		if s.Limit = limit - len(all.Tasks); limit == 0 {
+		s.Limit = limit - len(all.Tasks)
+		if limit == 0 {
 			s.Limit = inspect.MaxPage
 		}
 		ctx, cancel := a.bounded(ctx)
 		page, err := in.Tasks(ctx, queue, s)
 		cancel()
 		all.Tasks, all.Next, s.From = append(all.Tasks, page.Tasks...), page.Next, page.Next
-		if err != nil || all.Next == "" || limit > 0 && len(all.Tasks) == limit {
+		if err != nil || all.Next == "" || (limit > 0 && len(all.Tasks) == limit) {
 			return all, err
 		}
 	}

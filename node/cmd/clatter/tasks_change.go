@@ -243,7 +243,8 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		err := s.complete(cmd, args[1:])
-		if s.States = []string{"dead"}; expired {
+		s.States = []string{"dead"}
+		if expired {
 			s.States = []string{"expired"}
 		}
 		if err == nil && len(s.IDs) == 0 {

@@ -169,7 +169,8 @@ func (f *topFrame) tables(rows int) []*table {
 		}
 		locks.add(l.Name, holder, l.Waiting, formatRate(l.HoldRate), meanDuration(l.Usage.Held, l.Usage.Holds), meanDuration(l.Usage.Waited, l.Usage.Waits))
 	}
-	if queues.empty, locks.empty = "No queues.", "No locks."; f.Stale {
+	queues.empty, locks.empty = "No queues.", "No locks."
+	if f.Stale {
 		head.add("State", cell{"stale: the figures below may be out of date", yellow})
 		queues.empty, locks.empty = "No queues are known.", "No locks are known."
 	}

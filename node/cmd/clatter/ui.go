@@ -53,7 +53,8 @@ no login, so every user of this machine has the same access.`,
 			if err := a.printLine(map[string]string{"url": url}, "The dashboard is at %s (press Ctrl-C to stop)", url); err != nil {
 				return err
 			}
-			if <-ctx.Done(); interrupted(ctx) {
+			<-ctx.Done()
+			if interrupted(ctx) {
 				return nil
 			}
 			return context.Cause(ctx)

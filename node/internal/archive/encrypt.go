@@ -84,7 +84,8 @@ func (e *encrypter) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		part := min(len(b)-n, chunkBytes-len(e.chunk))
 		e.chunk = append(e.chunk, b[n:n+part]...)
-		if n += part; len(e.chunk) == chunkBytes {
+		n += part
+		if len(e.chunk) == chunkBytes {
 			err = e.flush()
 		}
 	}

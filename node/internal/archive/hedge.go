@@ -69,7 +69,8 @@ func (h *hedge) run(ctx context.Context, stall time.Duration, attempt func(conte
 	for started, running := 1, 1; ; {
 		select {
 		case err := <-results:
-			if running--; err == nil || running == 0 {
+			running--
+			if err == nil || running == 0 {
 				return err
 			}
 		case <-timer.C:
@@ -108,7 +109,8 @@ func (d *download) copy(r io.Reader, limit int64, p *progress) error {
 	r = io.LimitReader(r, limit)
 	for offset, filled := int64(0), 0; ; {
 		n, err := r.Read(block[filled:])
-		if filled += n; n > 0 {
+		filled += n
+		if n > 0 {
 			p.advance()
 		}
 		last := errors.Is(err, io.EOF)
@@ -133,7 +135,8 @@ func (d *download) deliver(block []byte, offset int64, last bool) error {
 	}
 	if known := d.written - offset; known < int64(len(block)) {
 		n, err := d.to.Write(block[known:])
-		if d.written += int64(n); err != nil {
+		d.written += int64(n)
+		if err != nil {
 			return err
 		}
 	}

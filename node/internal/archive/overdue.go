@@ -33,7 +33,8 @@ func (a *Archiver) noteArrivals(c catalog) {
 			}
 		}
 		arrived := slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(s.arrivals.known, name) })
-		if s.arrivals.known = names; !arrived && !s.arrivals.overdueAt.IsZero() && s.arrivals.owner == s.owner {
+		s.arrivals.known = names
+		if !arrived && !s.arrivals.overdueAt.IsZero() && s.arrivals.owner == s.owner {
 			return
 		}
 		s.arrivals.owner = s.owner

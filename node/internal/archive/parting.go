@@ -71,7 +71,7 @@ func (a *Archiver) probe(ctx context.Context, cluster uint64) error {
 // node, so a failure is only logged.
 func (a *Archiver) saveParting(ctx context.Context) {
 	p, s := a.cfg.Replica.Position(), a.known()
-	if a.cfg.Durable || p.Cluster == 0 || p.Voters > 1 && !s.arrivals.overdue() {
+	if a.cfg.Durable || p.Cluster == 0 || (p.Voters > 1 && !s.arrivals.overdue()) {
 		return
 	}
 	a.Close()

@@ -42,7 +42,7 @@ func (a *Archiver) guardPauses(ctx context.Context) {
 			c = pauseCopy{}
 		default:
 			self := a.cfg.Replica.Standing()
-			c.resumed = c.resumed || self.Serves() && !self.Unconfirmed
+			c.resumed = c.resumed || (self.Serves() && !self.Unconfirmed)
 		}
 	}
 }
@@ -54,7 +54,8 @@ func (a *Archiver) savePaused(ctx context.Context, c *pauseCopy) {
 		return
 	}
 	where, err := a.SaveAside(ctx)
-	if c.stored = where; err != nil && c.temp == "" {
+	c.stored = where
+	if err != nil && c.temp == "" {
 		var tempErr error
 		c.temp, tempErr = a.SaveToTemp(ctx, a.cfg.Replica, a.cfg.Cluster, a.cfg.Node)
 		where, err = c.temp, errors.Join(err, tempErr)

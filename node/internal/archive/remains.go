@@ -29,7 +29,7 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Continuation, from
 	if err == nil {
 		_, err = forming.Decide(forming.Evidence{Claim: &p.evidence})
 	}
-	if err != nil || r.State == nil && !fromStore { // a group without a state restores one as a new cluster does
+	if err != nil || (r.State == nil && !fromStore) { // a group without a state restores one as a new cluster does
 		return r, err
 	}
 	if own, other := p.latest(r.Group.Cluster); other.generation > 0 && other.generation >= own.generation {

@@ -41,7 +41,7 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 			ownersNewest = f
 			continue
 		}
-		if backups[0].taken.Sub(f.taken) >= keepReplaced || !expires[f.name] && !expires[ownersNewest.name] {
+		if backups[0].taken.Sub(f.taken) >= keepReplaced || (!expires[f.name] && !expires[ownersNewest.name]) {
 			continue
 		}
 		before, errBefore := a.revisionOf(ctx, f)

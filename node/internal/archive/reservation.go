@@ -63,7 +63,8 @@ func (r *reservations) age(generation uint64) time.Duration {
 func (r *reservations) count(failed bool) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.failures++; !failed {
+	r.failures++
+	if !failed {
 		r.failures = 0
 	}
 	return r.failures

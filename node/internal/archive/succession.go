@@ -53,7 +53,8 @@ func (a *Archiver) lookAtPredecessor(ctx context.Context, skip forming.Group) (p
 		if err != nil {
 			return p, err
 		}
-		if p.evidence.Group = c.group(f.owner); p.evidence.Group != skip {
+		p.evidence.Group = c.group(f.owner)
+		if p.evidence.Group != skip {
 			p.owner, p.claim = f.owner, c
 			return p, a.watchPredecessor(ctx, f.owner, &p)
 		}
@@ -83,7 +84,8 @@ func (a *Archiver) watchPredecessor(ctx context.Context, o owner, p *predecessor
 			if m.Group != e.Group || !m.HasState {
 				continue
 			}
-			if s.predecessor.silent = min(s.predecessor.silent, m.Leaderless); m.Serves() && e.Running == "" {
+			s.predecessor.silent = min(s.predecessor.silent, m.Leaderless)
+			if m.Serves() && e.Running == "" {
 				e.Running = fmt.Sprintf("a running cluster with the member %s writes its backups to %s: %s", display.Quote(m.Name), a.folder.path(""), advice)
 			}
 		}

@@ -159,7 +159,8 @@ func (f *File[T]) watch(ctx context.Context, log *slog.Logger, apply func(T) err
 	for wait.Sleep(ctx, Poll) { // not a ticker: after a stall its two readings could be a moment apart
 		now := f.reread()
 		settled := now == previous
-		if previous = now; !settled || now == (reading{text: f.text}) && reported == "" {
+		previous = now
+		if !settled || (now == (reading{text: f.text}) && reported == "") {
 			continue
 		}
 		problem := display.Text(f.use(now, apply))

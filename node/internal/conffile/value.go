@@ -118,7 +118,8 @@ func exclamationMarks(text string) map[position]bool {
 
 // check refuses tags, which would be dropped silently, and aliases that expand without bounds.
 func (v Value) check(marks map[position]bool, budget *int, depth int) error {
-	if *budget--; *budget < 0 || depth > maxDepth {
+	*budget--
+	if *budget < 0 || depth > maxDepth {
 		return v.Errorf("the file has more than %d values or %d levels, counting those of its aliases", maxValues, maxDepth)
 	}
 	const advice = "and excludes nothing: list only what you want, and put a name that begins with ! in quotes"

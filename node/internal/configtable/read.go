@@ -116,7 +116,7 @@ func (r Row) fromEnv() []string {
 	if r.Flag != "secret" { // of which every byte counts
 		value = address.Trim(value) // env files keep quotes and carriage returns
 	}
-	if !set || value == "" && !r.keepEmpty {
+	if !set || (value == "" && !r.keepEmpty) {
 		return nil
 	}
 	return []string{value}

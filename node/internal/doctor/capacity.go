@@ -12,7 +12,7 @@ func (e *examination) checkCapacity() {
 		if l.Name == node.LimitMemoryBytes {
 			refusesAt, when = l.Max/4*3, "from three quarters of it"
 		}
-		if !l.Hard || l.Max <= 0 || !l.Full && float64(l.Used)*100 <= float64(refusesAt)*limitPercent {
+		if !l.Hard || l.Max <= 0 || (!l.Full && float64(l.Used)*100 <= float64(refusesAt)*limitPercent) {
 			continue
 		}
 		level, effect := Warning, "Calls will be refused "+when

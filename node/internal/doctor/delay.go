@@ -74,10 +74,10 @@ func (e *examination) withDelays(names []string) string {
 // other delay is normal on a host that is fully used, and is worth a note where it slows other nodes too.
 func (e *examination) checkDelays() {
 	harmful := e.Names(func(m Member) bool {
-		return e.Delays[m.Name] >= lag.Harmful || m.Role == RoleLeader && e.slowsIdleNodes(m.Name)
+		return e.Delays[m.Name] >= lag.Harmful || (m.Role == RoleLeader && e.slowsIdleNodes(m.Name))
 	})
 	mild := e.Names(func(m Member) bool {
-		return !slices.Contains(harmful, m.Name) && (e.late(m.Name) || m.Votes() && e.Delays[m.Name] > 0)
+		return !slices.Contains(harmful, m.Name) && (e.late(m.Name) || (m.Votes() && e.Delays[m.Name] > 0))
 	})
 	const problem = "Goroutines wait for a processor: there is a scheduling delay on %s. %s"
 	if len(harmful) > 0 {

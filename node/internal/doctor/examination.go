@@ -116,7 +116,8 @@ func (e *examination) diagnose() []Finding {
 	}
 	shown := []Finding{}
 	for _, f := range e.findings {
-		if seen[f.Check]++; seen[f.Check] == maxRepeats && total[f.Check] > maxRepeats {
+		seen[f.Check]++
+		if seen[f.Check] == maxRepeats && total[f.Check] > maxRepeats {
 			more := fmt.Sprintf(" There are %d more like this.", total[f.Check]-maxRepeats)
 			f.Problem, f.Public = f.Problem+more, f.Public+more
 		}

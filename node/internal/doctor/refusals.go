@@ -40,7 +40,7 @@ func (d *Doctor) findRefusals(ctx context.Context, e *examination) {
 	e.refused = map[string]string{}
 	reported := e.refusingAddrs()
 	for i, m := range silent {
-		if reasons[i] != "" || !m.Up() && slices.Contains(reported, m.Addr) {
+		if reasons[i] != "" || (!m.Up() && slices.Contains(reported, m.Addr)) {
 			e.refused[m.Name] = cmp.Or(reasons[i], unknownDifference)
 		}
 	}

@@ -13,7 +13,8 @@ const sagaQueues = "clatter.saga/"
 func (d *Doctor) readSagas(ctx context.Context, e *examination) error {
 	for page := (saga.Page{}); ; {
 		some, next, err := saga.Inspect(d.node).Sagas(ctx, page)
-		if e.sagas, page.After = append(e.sagas, some...), next; err != nil || next == "" {
+		e.sagas, page.After = append(e.sagas, some...), next
+		if err != nil || next == "" {
 			return err
 		}
 	}

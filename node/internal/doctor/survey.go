@@ -133,7 +133,8 @@ func (d *Doctor) Members(raft node.Status) []Member {
 			m.Role = RoleStandby
 		}
 		m.Voter = m.Votes()
-		if m.BuildLevel = int(m.Note.BuildLevel); m.BuildLevel == 0 && m.Note.RaftID != 0 {
+		m.BuildLevel = int(m.Note.BuildLevel)
+		if m.BuildLevel == 0 && m.Note.RaftID != 0 {
 			m.BuildLevel = 1 // that level announces none
 		}
 		members = append(members, m)

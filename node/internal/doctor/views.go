@@ -107,7 +107,8 @@ func (d *Doctor) askAll(ctx context.Context, names []string, request string) <-c
 			defer cancel()
 			v := &nodeView{name: name}
 			answer, err := d.ask(ctx, name, []byte(request))
-			if v.received, v.err = time.Now(), err; err == nil {
+			v.received, v.err = time.Now(), err
+			if err == nil {
 				v.err = json.Unmarshal(answer, v)
 			}
 			views <- v

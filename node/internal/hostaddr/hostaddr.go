@@ -221,11 +221,11 @@ func listAssigned() (own []assigned, err error) {
 // Wildcard reports whether a host means all addresses of a machine: "", 0.0.0.0 or ::.
 func Wildcard(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	return host == "" || (err == nil && ip.IsUnspecified())
 }
 
 // Loopback reports whether a host is this machine, without a lookup.
 func Loopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
+	return strings.EqualFold(host, "localhost") || (err == nil && ip.IsLoopback())
 }

@@ -28,7 +28,7 @@ func (a addrChoice) rank(named []netip.Addr, socket netip.Addr) []netip.Addr {
 	oneMachine := len(a.seeds) > 0 && !slices.ContainsFunc(a.seeds, func(seed netip.AddrPort) bool { return !seed.Addr().IsLoopback() })
 	for _, seed := range a.seeds {
 		// This node's own entry says nothing about the route to its peers.
-		if seed.Port() == a.port && slices.Contains(best, seed.Addr()) || seed.Addr().IsLoopback() && !oneMachine {
+		if (seed.Port() == a.port && slices.Contains(best, seed.Addr())) || (seed.Addr().IsLoopback() && !oneMachine) {
 			continue
 		}
 		if from, err := a.sourceFor(seed); err == nil {
@@ -42,7 +42,7 @@ func (a addrChoice) rank(named []netip.Addr, socket netip.Addr) []netip.Addr {
 		}
 	}
 	prefer(func(ip netip.Addr) bool { return ip == socket })
-	prefer(func(ip netip.Addr) bool { return ip.IsGlobalUnicast() || ip.IsLoopback() && oneMachine })
+	prefer(func(ip netip.Addr) bool { return ip.IsGlobalUnicast() || (ip.IsLoopback() && oneMachine) })
 	prefer(func(ip netip.Addr) bool {
 		return slices.ContainsFunc(a.seeds, func(seed netip.AddrPort) bool { return seed.Addr().Is4() == ip.Is4() })
 	})

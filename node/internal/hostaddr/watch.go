@@ -121,7 +121,7 @@ func (w *Watch) record(own []assigned, missing bool) (candidates []assigned) {
 		} else if h.alone.IsZero() {
 			h.alone = now
 		}
-		if missing || h.early && w.basis < listedBySeeds {
+		if missing || (h.early && w.basis < listedBySeeds) {
 			candidates = append(candidates, a)
 		}
 	}
@@ -142,7 +142,7 @@ func (w *Watch) replacement(ctx context.Context, candidates []assigned, missing 
 		}
 		return netip.Addr{}
 	}
-	if len(candidates) == 0 || slices.Equal(candidates, w.rejected) && time.Since(w.rejectedAt) < chooseEvery {
+	if len(candidates) == 0 || (slices.Equal(candidates, w.rejected) && time.Since(w.rejectedAt) < chooseEvery) {
 		return netip.Addr{}
 	}
 	c, _ := w.choose(ctx) // after an error it has no address, and a restart would fail too
@@ -151,9 +151,9 @@ func (w *Watch) replacement(ctx context.Context, candidates []assigned, missing 
 	}
 	if i := indexOf(candidates, c.Addr); i >= 0 {
 		// Until their own network is up, the seeds appear to be behind the default route.
-		better := c.basis > w.basis || !missing && c.basis == routeToSeeds && w.basis == routeToSeeds
+		better := c.basis > w.basis || (!missing && c.basis == routeToSeeds && w.basis == routeToSeeds)
 		usable := c.basis >= routeToSeeds || w.basis < routeToSeeds
-		if better && w.later[c.Addr].early || missing && usable && w.succeeds(candidates[i], c.basis) {
+		if (better && w.later[c.Addr].early) || (missing && usable && w.succeeds(candidates[i], c.basis)) {
 			return c.Addr
 		}
 	}

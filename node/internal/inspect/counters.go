@@ -27,7 +27,8 @@ func (in *Inspector) Counters(ctx context.Context, prefix, after string, most in
 	}
 	rows = []Counter{}
 	for _, c := range page.Counters {
-		if rows = append(rows, Counter(c)); page.More {
+		rows = append(rows, Counter(c))
+		if page.More {
 			next = c.Name
 		}
 	}

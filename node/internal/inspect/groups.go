@@ -44,7 +44,8 @@ func (in *Inspector) filterGroups(ctx context.Context, s *Search, f *command.Tas
 	if have := max(int(res.N), version.First); err == nil && have < version.Third {
 		return &consensus.VersionError{Need: version.Third, Have: have}
 	}
-	if f.Groups = s.Groups; err == nil && s.Group != "" {
+	f.Groups = s.Groups
+	if err == nil && s.Group != "" {
 		if f.Group, err = parseID(s.Group); err == nil && f.Group == 0 {
 			err = invalid("no group has the ID d0")
 		}

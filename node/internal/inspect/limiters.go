@@ -56,7 +56,8 @@ func (in *Inspector) Limiters(ctx context.Context, prefix, after string, most in
 	}
 	rows = []Limiter{}
 	for _, e := range page.Limiters {
-		if rows = append(rows, limiterOf(e)); page.More {
+		rows = append(rows, limiterOf(e))
+		if page.More {
 			next = e.Name
 		}
 	}
@@ -82,7 +83,7 @@ func (in *Inspector) Limiter(ctx context.Context, name, start string, most int) 
 	}
 	l := LimiterKeys{Limiter: limiterOf(page.Limiter), Buckets: []Bucket{}}
 	for i, b := range page.Buckets {
-		if i == most || page.More && i == len(page.Buckets)-1 {
+		if i == most || (page.More && i == len(page.Buckets)-1) {
 			l.Next = b.Key
 			break
 		}

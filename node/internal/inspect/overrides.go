@@ -61,11 +61,12 @@ func parseRate(text string) (r workqueue.Rate, err error) {
 	starts, period, hasPeriod := strings.Cut(text, "/")
 	r.Starts, err = parseLimit("rate", starts)
 	counted := r.Starts != 0 && r.Starts != workqueue.Unlimited
-	if err != nil || !counted && !hasPeriod {
+	if err != nil || (!counted && !hasPeriod) {
 		return r, err
 	}
 	period = strings.TrimSpace(period)
-	if r.Per = ratePeriods[period]; r.Per == 0 {
+	r.Per = ratePeriods[period]
+	if r.Per == 0 {
 		r.Per, err = time.ParseDuration(period)
 	}
 	if err != nil || r.Per <= 0 || !counted {

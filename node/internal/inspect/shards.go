@@ -59,7 +59,7 @@ func Shards(ctx context.Context, h shard.Host, group string, f ShardFilter, limi
 		order = func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	}
 	page.Shards = slices.DeleteFunc(page.Shards, func(s shard.Info) bool {
-		return state != "" && s.State != state || f.Node != "" && s.Owner != f.Node && s.Assigned != f.Node ||
+		return (state != "" && s.State != state) || (f.Node != "" && s.Owner != f.Node && s.Assigned != f.Node) ||
 			!strings.HasPrefix(s.Name, f.Prefix) || order(s.Name, f.After) <= 0
 	})
 	slices.SortFunc(page.Shards, func(a, b shard.Info) int { return order(a.Name, b.Name) })

@@ -200,7 +200,8 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 				page.Tasks = append(page.Tasks, t)
 			}
 		}
-		if q.Seq = uint64(list.Next); q.Seq == 0 {
+		q.Seq = uint64(list.Next)
+		if q.Seq == 0 {
 			return page, nil
 		}
 	}

@@ -53,7 +53,7 @@ func nextJSON(d *msgpack.Decoder) ([]byte, error) {
 		return enclose('[', items, ']'), err
 	case msgpcode.IsString(code) || msgpcode.IsBin(code):
 		b, err := d.DecodeBytes()
-		if !utf8.Valid(b) || msgpcode.IsBin(code) && bytes.ContainsFunc(b, isControl) {
+		if !utf8.Valid(b) || (msgpcode.IsBin(code) && bytes.ContainsFunc(b, isControl)) {
 			return taggedBytes(wire.TagBinary, b), err
 		}
 		return quote(string(b)), err

@@ -35,7 +35,7 @@ func Parse(text string) (*Policy, error) {
 			if err := r.refuseExclusions(); err != nil {
 				return err
 			}
-			votes = votes || len(r.nodes) > 0 && slices.ContainsFunc(r.grants, func(g Grant) bool { return g.action == permit.Vote })
+			votes = votes || (len(r.nodes) > 0 && slices.ContainsFunc(r.grants, func(g Grant) bool { return g.action == permit.Vote }))
 			p.Roles = append(p.Roles, r)
 			return nil
 		})

@@ -53,9 +53,12 @@ func Run(ctx context.Context, n *node.Node, f *File, log *slog.Logger) {
 		var retry <-chan time.Time
 		if err := reconcile(ctx, catalog, current, wanted); err == nil {
 			refused = ""
-		} else if retry = time.After(retryPause); err.Error() != refused && ctx.Err() == nil {
-			log.Error("the cluster has refused an entry of the services file, and the agent keeps trying", "err", err)
-			refused = err.Error()
+		} else {
+			retry = time.After(retryPause)
+			if err.Error() != refused && ctx.Err() == nil {
+				log.Error("the cluster has refused an entry of the services file, and the agent keeps trying", "err", err)
+				refused = err.Error()
+			}
 		}
 		report(refused)
 		select {
@@ -76,7 +79,8 @@ func reconcile(ctx context.Context, catalog *service.Catalog, current map[string
 	var wg sync.WaitGroup
 	for i, key := range slices.Sorted(maps.Keys(wanted)) {
 		r, e := cmp.Or(current[key], &registered{}), wanted[key]
-		if current[key] = r; !reflect.DeepEqual(r.spec, &e.spec) {
+		current[key] = r
+		if !reflect.DeepEqual(r.spec, &e.spec) {
 			wg.Go(func() { errs[i] = r.update(ctx, catalog, &e) }) // together, because a first check may take its timeout
 		}
 	}

@@ -25,7 +25,8 @@ var (
 
 // PlainBool rewrites yes, no, on and off for strconv.ParseBool.
 func PlainBool(value string) string {
-	switch value = strings.ToLower(value); value {
+	value = strings.ToLower(value)
+	switch value {
 	case "yes", "y", "on":
 		return "true"
 	case "no", "n", "off":
@@ -99,7 +100,8 @@ func FinalizeAfter(text string) (time.Duration, error) {
 func OneOf[T fmt.Stringer](text string, choices ...T) (T, error) {
 	names := make([]string, len(choices))
 	for i, choice := range choices {
-		if names[i] = strings.ToLower(choice.String()); strings.EqualFold(text, names[i]) {
+		names[i] = strings.ToLower(choice.String())
+		if strings.EqualFold(text, names[i]) {
 			return choice, nil
 		}
 	}

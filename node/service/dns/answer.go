@@ -30,14 +30,14 @@ const (
 // answer fills in m's code and records. It stops adding records once they exceed size bytes.
 func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg, size int) {
 	host := strings.ToLower(q.Name)
-	if q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY || !dns.IsSubDomain(zone, host) || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
+	if (q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY) || !dns.IsSubDomain(zone, host) || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
 		m.Rcode = dns.RcodeRefused
 		return
 	}
 	switch name, tag, isService := parseName(host); {
 	case host == zone && q.Qtype == dns.TypeSOA:
 		m.Answer = []dns.RR{soa()}
-	case host == zone || host == addrDomain || host == service.Domain+"." || tag == "" && strings.HasPrefix(name, "_"):
+	case host == zone || host == addrDomain || host == service.Domain+"." || (tag == "" && strings.HasPrefix(name, "_")):
 		// These have no records, but NXDOMAIN would tell resolvers that nothing is below them.
 	case isService:
 		exists, err := addService(ctx, c, name, tag, q, m, size/minRecord)
@@ -66,7 +66,8 @@ func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg,
 func parseName(host string) (name, tag string, ok bool) {
 	name, tag, ok = service.ParseHost(host)
 	if strings.HasPrefix(name, "_") && strings.HasPrefix(tag, "_") {
-		if name, tag = tag[1:], name[1:]; tag == "tcp" || tag == "udp" {
+		name, tag = tag[1:], name[1:]
+		if tag == "tcp" || tag == "udp" {
 			tag = ""
 		}
 	}
@@ -129,11 +130,13 @@ func addAddresses(m *dns.Msg, q dns.Question, instances iter.Seq[service.Instanc
 			continue
 		}
 		addr, err := netip.ParseAddrPort(in.Addr)
-		if hasIP = hasIP || err == nil; err != nil || !wanted || seen[addr.Addr()] {
+		hasIP = hasIP || err == nil
+		if err != nil || !wanted || seen[addr.Addr()] {
 			continue
 		}
 		seen[addr.Addr()] = true
-		if m.Answer = append(m.Answer, address(q.Name, addr.Addr())); len(m.Answer) == limit {
+		m.Answer = append(m.Answer, address(q.Name, addr.Addr()))
+		if len(m.Answer) == limit {
 			break
 		}
 	}

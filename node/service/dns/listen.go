@@ -25,7 +25,8 @@ func Listen(ctx context.Context, addr string) (udp net.PacketConn, tcp net.Liste
 		if udp, err = config.ListenPacket(ctx, "udp", net.JoinHostPort(host, chosen)); err == nil {
 			return udp, tcp, nil
 		}
-		if err = errors.Join(err, tcp.Close()); chosen == port || attempt == 10 {
+		err = errors.Join(err, tcp.Close())
+		if chosen == port || attempt == 10 {
 			return nil, nil, fmt.Errorf("listen for DNS: %w", err)
 		}
 	}

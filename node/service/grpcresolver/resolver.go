@@ -50,7 +50,8 @@ func (b builder) Build(t resolver.Target, cc resolver.ClientConn, opts resolver.
 	}
 	query, err := url.ParseQuery(t.URL.RawQuery)
 	tags := query["tag"]
-	if query.Del("tag"); err != nil || len(query) > 0 || t.URL.Host != "" || t.Endpoint() == "" {
+	query.Del("tag")
+	if err != nil || len(query) > 0 || t.URL.Host != "" || t.Endpoint() == "" {
 		return nil, fmt.Errorf("grpcresolver: target %q: use clatter:///name or clatter:///name?tag=value, with three slashes", t.URL.String())
 	}
 	options := []service.Option{service.Nearest()}
@@ -107,7 +108,8 @@ func (w *watcher) update(instances []service.Instance) {
 	if w.hasServers || len(instances) > 0 {
 		_ = w.cc.UpdateState(state) // an error asks for a new lookup, which the watch makes anyway
 	}
-	if w.hasServers = len(instances) > 0; !w.hasServers {
+	w.hasServers = len(instances) > 0
+	if !w.hasServers {
 		// The last words are those of round_robin, which callers may look for.
 		w.cc.ReportError(fmt.Errorf("%s has %w: no children to pick from", w.target, service.ErrNoInstance))
 	}

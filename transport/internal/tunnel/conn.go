@@ -187,7 +187,8 @@ func (c *Conn) supervise(state tls.ConnectionState, secrets Secrets, proofs chan
 		case <-c.Done():
 			return
 		}
-		if missed++; c.heard.Swap(false) && secrets.Trusts(state, c.dialed, *c.proof.Load()) {
+		missed++
+		if c.heard.Swap(false) && secrets.Trusts(state, c.dialed, *c.proof.Load()) {
 			missed = 0
 		}
 		proof, _ := secrets.Prove(state, c.dialed) // an empty one still keeps the connection alive

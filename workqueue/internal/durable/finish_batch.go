@@ -54,7 +54,8 @@ func (e *Engine) finishTogether(parts []finishPart, size int) {
 func (h *hand) sendRest() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.sending = len(h.ends) > 0; h.sending {
+	h.sending = len(h.ends) > 0
+	if h.sending {
 		h.combiner.add(h)
 	}
 }

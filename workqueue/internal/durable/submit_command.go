@@ -98,7 +98,8 @@ func (e *Engine) submit(ctx context.Context, once command.OnceKey, body command.
 		// The session had ended before any copy came: nothing has happened. A new one is opened.
 		res, err = e.Ledger.DoOnce(ctx, once, op, body)
 	}
-	if r.results, r.err = r.split(res, err); errors.Is(err, consensus.ErrUnknown) {
+	r.results, r.err = r.split(res, err)
+	if errors.Is(err, consensus.ErrUnknown) {
 		r.retried = make(chan []command.Result, 1)
 		r.retried <- nil
 	}

@@ -166,7 +166,8 @@ func (b *Batch) leave(a *batchAttempt) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a.running.Store(false)
-	switch b.open--; {
+	b.open--
+	switch {
 	case b.open > 0:
 		b.worker.weigh(b.open, b.open-1)
 	case !b.hung:

@@ -120,7 +120,8 @@ func (x *Executor) setOnlySlot(h *hang, only bool) bool {
 	if h.serial != "" || h.onlySlot == only {
 		return false
 	}
-	if h.onlySlot = only; only {
+	h.onlySlot = only
+	if only {
 		x.Metrics.CountBlocking(1)
 	} else {
 		x.Metrics.CountBlocking(-1)

@@ -55,7 +55,8 @@ func (r *Readers) Use(e *Env, t reflect.Type) (done func()) {
 	p := r.types[t]
 	if p == nil {
 		p = &payloadType{}
-		if p.shape, p.opaque = wire.Shape(t); p.opaque {
+		p.shape, p.opaque = wire.Shape(t)
+		if p.opaque {
 			p.shape += e.Instance
 		}
 		p.shape += version.Newest * (command.ReaderGeneration + 1) // an earlier release may have refused more
@@ -91,7 +92,7 @@ func (r *Readers) inspect(t reflect.Type, payload []byte) (decodable, opaque boo
 	var others []reflect.Type
 	r.mu.Lock()
 	for other, p := range r.types {
-		opaque = opaque || p.calls > 0 && p.opaque
+		opaque = opaque || (p.calls > 0 && p.opaque)
 		if p.calls > 0 && other != t {
 			others = append(others, other)
 		}

@@ -41,7 +41,8 @@ func (w *worker) fill() []*Job {
 	}
 	jobs := []*Job{first}
 	narrowed := w.alone
-	if w.alone = x.runsAlone(first); w.alone {
+	w.alone = x.runsAlone(first)
+	if w.alone {
 		return jobs
 	}
 	if narrowed {
@@ -111,7 +112,7 @@ func lostTwice(j *Job) bool { return j.Lost() >= 2 }
 // to the last retry.
 func (x *Executor) runsAlone(j *Job) bool {
 	last := j.Failed > 0 && j.LastAttempt(&x.Options)
-	return x.Options.Durable && lostTwice(j) && !cleared(j) || last || x.HungHandlers(j.ID) > 0
+	return (x.Options.Durable && lostTwice(j) && !cleared(j)) || last || x.HungHandlers(j.ID) > 0
 }
 
 // cleared reports whether the job's lost workers no longer count, as after outages.

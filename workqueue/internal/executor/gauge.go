@@ -35,7 +35,8 @@ func (g *Gauge) Reserve(n, limit int64) bool {
 		return true
 	}
 	down := g.down.Load()
-	if g.seen.Store(down); up-down <= limit {
+	g.seen.Store(down)
+	if up-down <= limit {
 		return true
 	}
 	g.up.Add(-n)

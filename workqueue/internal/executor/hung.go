@@ -129,10 +129,12 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 			continue
 		}
 		// The worker clears current and then reads suspect, so one of the two sees the other.
-		if w.suspect.Store(true); w.current.Load() != j {
+		w.suspect.Store(true)
+		if w.current.Load() != j {
 			continue
 		}
-		if some = true; w.hang == nil {
+		some = true
+		if w.hang == nil {
 			w.hang = &hang{job: j, batch: w.hungWith, serial: w.pool.serial}
 			if w.hang.serial != "" {
 				w.pool.countHung(1)
@@ -187,7 +189,8 @@ func (p *pool) addExtra() bool {
 
 // retired is called after each attempt. It reports whether the worker was replaced and must end.
 func (w *worker) retired() bool {
-	if w.current.Store(nil); !w.suspect.Load() {
+	w.current.Store(nil)
+	if !w.suspect.Load() {
 		return false
 	}
 	x := w.executor
@@ -196,11 +199,13 @@ func (w *worker) retired() bool {
 	defer x.mu.Unlock()
 	h := w.hang
 	w.hang, w.hungWith = nil, nil
-	if w.suspect.Store(false); h == nil {
+	w.suspect.Store(false)
+	if h == nil {
 		return false
 	}
 	for _, j := range h.jobs() {
-		if x.hung[j.ID] = without(x.hung[j.ID], h); len(x.hung[j.ID]) == 0 {
+		x.hung[j.ID] = without(x.hung[j.ID], h)
+		if len(x.hung[j.ID]) == 0 {
 			delete(x.hung, j.ID)
 		}
 	}

@@ -66,7 +66,8 @@ func (a *Observation) Begin(ctx context.Context, x *Executor, j *Job) (_ context
 	if e.Hooks.Attempts() {
 		t := observe.Task{Queue: x.Name, ID: string(j.ID), Attempt: int(j.Attempt), Stolen: j.Owner.Stolen(), Submitted: time.Unix(0, j.Submitted)}
 		ctx, a.hooks = e.Hooks.Attempt(ctx, t, j.Carry)
-		if a.hooked = true; ctx.Err() != nil {
+		a.hooked = true
+		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 	}

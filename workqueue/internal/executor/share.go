@@ -134,7 +134,7 @@ func (s *Share) publish(pool poolState) {
 	if s.stalled.Load() != pool.stalled {
 		s.stalled.Store(pool.stalled)
 	}
-	if changed && !s.ending || pool.stalled && s.executor.inbox.len() > 0 {
+	if (changed && !s.ending) || (pool.stalled && s.executor.inbox.len() > 0) {
 		s.changed.Notify()
 	}
 	s.ending = false

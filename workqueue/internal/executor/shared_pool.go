@@ -139,7 +139,7 @@ func (p *SharedPool) next() (best *Share) {
 	for _, s := range all {
 		lacks := slots*int64(s.Weight) - int64(s.slots())*weights // in units of 1/weights of a slot
 		whole := lacks >= weights
-		if lacks > 0 && (best == nil || whole && !bestIsWhole || whole == bestIsWhole && s.lead < best.lead) {
+		if lacks > 0 && (best == nil || (whole && !bestIsWhole) || (whole == bestIsWhole && s.lead < best.lead)) {
 			best, bestIsWhole = s, whole
 		}
 	}

@@ -37,7 +37,8 @@ func (w *worker) pooledLoop() {
 	defer w.ended()
 	defer w.finishSlot() // after runtime.Goexit, too
 	for t := range w.pool.share.starts {
-		if w.slot.Store(t); w.pool.stopped() {
+		w.slot.Store(t)
+		if w.pool.stopped() {
 			w.executor.inbox.unshift(t.job)
 			w.executor.watch()
 			break
@@ -84,7 +85,8 @@ func (t *slot) setHeld(held bool) {
 		return
 	}
 	n := -1
-	if t.held = held; held {
+	t.held = held
+	if held {
 		n = 1
 	}
 	p.held += n
@@ -99,7 +101,8 @@ func (t *slot) end() {
 		}
 		t.setHeld(false)
 		t.retired, s.ending = true, true
-		if s.active--; t.replaced {
+		s.active--
+		if t.replaced {
 			s.workers--
 		}
 	})
@@ -112,7 +115,8 @@ func (t *slot) noteHung(replaced bool) {
 		if t.retired {
 			return
 		}
-		if t.replaced = replaced; replaced {
+		t.replaced = replaced
+		if replaced {
 			s.workers++
 		}
 		if s.Pool.Size > 1 {
@@ -153,7 +157,8 @@ func (s *Suspension) End(ctx context.Context) {
 	var resumed chan struct{}
 	var overdue <-chan time.Time
 	p.update(func() {
-		if t.waits--; t.waits == 0 && !t.retired {
+		t.waits--
+		if t.waits == 0 && !t.retired {
 			resumed, overdue = make(chan struct{}), t.overdue(ctx)
 			t.resumed, p.resuming = resumed, append(p.resuming, t)
 		}

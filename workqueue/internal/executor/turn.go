@@ -21,7 +21,8 @@ type turn struct {
 
 // add counts a stint, and returns its length with the wait before it.
 func (t *turn) add(stint time.Duration) time.Duration {
-	if t.ran += stint; stint >= timeSlice { // it has blocked or was preempted, so others have run
+	t.ran += stint
+	if stint >= timeSlice { // it has blocked or was preempted, so others have run
 		t.ran = 0
 	}
 	stint, t.unpaid = stint+t.unpaid, 0

@@ -22,7 +22,8 @@ func (p *problem) balance(budget int) {
 			return
 		}
 		if it.to == it.from {
-			if budget--; budget < 0 {
+			budget--
+			if budget < 0 {
 				return
 			}
 		}

@@ -211,7 +211,8 @@ func (s *Shard) classKey() string {
 func (p *problem) classOf(labels map[string]string, avoid []string) *class {
 	c := &class{matches: make([]bool, len(p.bins))}
 	for i, b := range p.bins {
-		if c.matches[i] = Matches(b.Labels, labels) && !slices.Contains(avoid, b.Name); c.matches[i] {
+		c.matches[i] = Matches(b.Labels, labels) && !slices.Contains(avoid, b.Name)
+		if c.matches[i] {
 			c.choices++
 		}
 	}

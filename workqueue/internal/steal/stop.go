@@ -36,14 +36,14 @@ func (t *Thief) victims() []*Victim {
 func (o *Victim) needsRequest() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.asking || o.unclear && !o.gone && !o.over
+	return o.asking || (o.unclear && !o.gone && !o.over)
 }
 
 // mayBeWaiting includes a victim that is considered dead, because it may only be cut off.
 func (o *Victim) mayBeWaiting() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.unclear || o.gone && o.ask > 0
+	return o.unclear || (o.gone && o.ask > 0)
 }
 
 // wasAsked reports whether the victim may have given volatile tasks to this thief.

@@ -52,7 +52,8 @@ func (a *aside) take(reader string, n int) (jobs []*executor.Job) {
 		k := min(n-len(jobs), len(group))
 		jobs = append(jobs, group[:k]...)
 		clear(group[:k])
-		if a.groups[key] = group[k:]; k == len(group) {
+		a.groups[key] = group[k:]
+		if k == len(group) {
 			delete(a.groups, key)
 		}
 	}
@@ -108,12 +109,14 @@ func (v *Queue) handOverDeclined(l *lane, want int) (tasks []peermsg.Task) {
 			break
 		}
 		j := jobs[0]
-		if size += j.Size(); size > peermsg.MaxBatchBytes && len(tasks) > 0 {
+		size += j.Size()
+		if size > peermsg.MaxBatchBytes && len(tasks) > 0 {
 			v.aside.put(j)
 			break
 		}
 		p, given, alone := v.assign(l, j, time.Now(), len(tasks) > 0)
-		switch full = alone; {
+		full = alone
+		switch {
 		case given:
 			tasks = append(tasks, p)
 		case alone:

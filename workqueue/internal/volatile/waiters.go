@@ -69,7 +69,8 @@ func (w *remoteWaiters) use(node string) (o *origin, release func()) {
 	return o, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if o.users--; o.users == 0 {
+		o.users--
+		if o.users == 0 {
 			delete(w.origins, node)
 		}
 	}
@@ -135,7 +136,8 @@ func (e *Engine) joinPoll(o *origin, m *peermsg.WaitRequest) (task *polledTask, 
 	return task, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if task.waiters--; task.waiters == 0 && tasks[m.Number] == task {
+		task.waiters--
+		if task.waiters == 0 && tasks[m.Number] == task {
 			delete(tasks, m.Number)
 		}
 	}

@@ -49,7 +49,8 @@ func (a *App) batch(acct *account, b *wire.Batch) {
 	c := &caller{account: acct, spending: a.block.spent[acct], batch: b, mail: a.mailTo(acct, s)}
 	for i := range b.Calls {
 		// The second condition: an amendment in this batch has removed its signer.
-		if c.calls++; c.calls > wire.MaxAnswers || acct.streams[b.Client] != s {
+		c.calls++
+		if c.calls > wire.MaxAnswers || acct.streams[b.Client] != s {
 			return
 		}
 		answer := wire.Answer{Verdict: wire.Again}
@@ -120,7 +121,7 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 
 func (a *App) certify(c *caller, body []byte) wire.Answer {
 	var g command.Guard
-	if command.Decode(body, &g) != nil || g.Space != command.SpaceLock && g.Space != command.SpaceElection {
+	if command.Decode(body, &g) != nil || (g.Space != command.SpaceLock && g.Space != command.SpaceElection) {
 		return invalid("malformed hold")
 	}
 	if why := a.foreign(c.account, g.Hold.Session); why != "" {

@@ -17,7 +17,8 @@ import (
 func (a *App) command(c *caller, body []byte) wire.Answer {
 	var cmd command.Cmd
 	in := codec.Reader(body, MachineVersion)
-	if cmd.Fields(&in); in.Err != nil {
+	cmd.Fields(&in)
+	if in.Err != nil {
 		return invalid("malformed command")
 	}
 	c.work += len(cmd.Done) / elementsAWork
@@ -174,7 +175,7 @@ func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answ
 	}
 	switch {
 	// A certificate must mean an exclusive hold, and no member may choose its place among the waiters of a lock.
-	case m.Shared || m.Space == command.SpaceLock && m.Score != 0:
+	case m.Shared || (m.Space == command.SpaceLock && m.Score != 0):
 		return a.refuse(cmd, notOffered())
 	case m.LockDelay > uint64(wire.MaxTTL):
 		return a.refuse(cmd, invalid(fmt.Sprintf("a lock delay is at most %v", wire.MaxTTL)))

@@ -68,7 +68,7 @@ func tooManyRecent() wire.Answer {
 type recent struct{ minute, count, bytes uint64 }
 
 func (r *recent) fits(step uint64) bool {
-	return r.minute != step/stepsAMinute || r.count < maxRecent && r.bytes < maxRecentBytes
+	return r.minute != step/stepsAMinute || (r.count < maxRecent && r.bytes < maxRecentBytes)
 }
 
 func (r *recent) add(step, bytes uint64) {
@@ -200,7 +200,8 @@ func (l *ledger) measure(acct *account, txn *command.Txn) (more int64, old uint6
 			more += int64(sizeOf(op.Key, op.Value))
 		}
 		if op.Kind == command.KeyAppend {
-			if more += digits; l[directories][op.Key].payer == nil {
+			more += digits
+			if l[directories][op.Key].payer == nil {
 				more += int64(sizeOf(op.Key, nil))
 			}
 			continue

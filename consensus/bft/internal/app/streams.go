@@ -35,7 +35,7 @@ func (s *numbers) bit(number uint64) (at *byte, mask byte) {
 
 func (s *numbers) fresh(number uint64) bool {
 	at, mask := s.bit(number)
-	return number > s.highest || s.highest-number < window && *at&mask == 0
+	return number > s.highest || (s.highest-number < window && *at&mask == 0)
 }
 
 func (s *numbers) record(number uint64) {
@@ -85,7 +85,7 @@ func (acct *account) stream(id wire.Stream, height uint64) *stream {
 func (acct *account) forgetIdlest() {
 	var idlest *stream
 	for _, s := range acct.streams {
-		if idlest == nil || s.used < idlest.used || s.used == idlest.used && bytes.Compare(s.Client[:], idlest.Client[:]) < 0 {
+		if idlest == nil || s.used < idlest.used || (s.used == idlest.used && bytes.Compare(s.Client[:], idlest.Client[:]) < 0) {
 			idlest = s
 		}
 	}

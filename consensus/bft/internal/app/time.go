@@ -79,7 +79,7 @@ func (a *App) admitVote(replica wire.Key, step uint64) error {
 	switch voted, isReplica := a.votes[replica]; {
 	case !isReplica:
 		return ErrStranger
-	case step < a.step || step == a.step && voted:
+	case step < a.step || (step == a.step && voted):
 		return ErrReplayed
 	case step > a.step+1:
 		return ErrEarly

@@ -37,7 +37,7 @@ func (a *App) score(c *caller, m *command.Acquire) uint64 {
 		for p := range a.machine.Places(m.Space, name) {
 			// A member's first wait, if it is for several locks, may have its turn from another name.
 			// Overtaking it could starve it.
-			if len(seen) == 0 || p.Node == c.Name || p.Several && !seen[p.Node] {
+			if len(seen) == 0 || p.Node == c.Name || (p.Several && !seen[p.Node]) {
 				after = min(after, p.Score>>preferenceBits)
 			}
 			seen[p.Node] = true

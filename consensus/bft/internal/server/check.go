@@ -165,7 +165,8 @@ func (p *pending) add(tx *app.Tx, raw []byte) error {
 		limit = maxPendingVotes
 		b.dropVotesBefore(tx.Vote.Step)
 	}
-	if b.remove(id); len(b.txs) >= limit || b.bytes+len(raw) > maxPendingBytes {
+	b.remove(id)
+	if len(b.txs) >= limit || b.bytes+len(raw) > maxPendingBytes {
 		return ErrBusy
 	}
 	b.txs[id] = pendingTx{size: len(raw), checked: now, step: tx.Vote.Step}

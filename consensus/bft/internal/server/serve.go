@@ -33,7 +33,8 @@ type handshakes struct {
 func (h *handshakes) begin(c *net.Conn) {
 	var oldest *net.Conn
 	h.mu.Lock()
-	if h.conns = append(h.conns, c); len(h.conns) > maxHandshakes {
+	h.conns = append(h.conns, c)
+	if len(h.conns) > maxHandshakes {
 		oldest = h.conns[0]
 		h.conns = slices.Delete(h.conns, 0, 1)
 	}
@@ -247,7 +248,8 @@ func (s *Server) announceCharter() {
 	defer s.mu.RUnlock()
 	charter := s.claimedCharter()
 	for _, c := range s.clients.all() {
-		if c.Send(wire.FrameCharter, charter); !s.app.IsMember(c.key) {
+		c.Send(wire.FrameCharter, charter)
+		if !s.app.IsMember(c.key) {
 			c.Drain()
 		}
 	}

@@ -59,7 +59,7 @@ func (s *Server) timeVotes(span wire.Span) [][]byte {
 		return nil
 	}
 	due, some := s.app.NextDue()
-	if !some || s.app.Voted(self) && (span.Steps == 1 || s.app.Rules() < app.SecondRules) {
+	if !some || (s.app.Voted(self) && (span.Steps == 1 || s.app.Rules() < app.SecondRules)) {
 		return nil
 	}
 	span.Height, span.Steps = s.app.Height(), min(span.Steps, wire.MaxSpan)

@@ -76,7 +76,7 @@ func (r *Reader) Uint() uint64 {
 	case n == 0:
 		r.Fail("truncated")
 		return 0
-	case n < 0 || n > 1 && r.rest[n-1] == 0:
+	case n < 0 || (n > 1 && r.rest[n-1] == 0):
 		r.Fail("invalid integer")
 		return 0
 	}

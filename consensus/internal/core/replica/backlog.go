@@ -67,5 +67,5 @@ func (b *backlog) depart(bytes [Lines]int, end, now uint64) {
 		return
 	}
 	b.flights = append(b.flights, proposed{end, b.window.Send(sum, time.Duration(now))})
-	b.tasks = bytes[Bulk] == 0 || !b.tasks && bytes[Writes] > 0
+	b.tasks = bytes[Bulk] == 0 || (!b.tasks && bytes[Writes] > 0)
 }

@@ -37,7 +37,7 @@ func (r *Replica) awaitsSync() bool {
 	if r.state == raft.StateLeader {
 		return false
 	}
-	return r.watchdog.busy > 0 && r.late.timer.given >= r.patience/2 || r.candidacy.ticks > 0 && r.late.expiring(r.late.timer)
+	return (r.watchdog.busy > 0 && r.late.timer.given >= r.patience/2) || (r.candidacy.ticks > 0 && r.late.expiring(r.late.timer))
 }
 
 // ignoresPreVotes reports whether granting a pre-vote could undo an election that is only slow. A grant

@@ -141,7 +141,7 @@ func (l *lateness) awaitsQuorum(self uint64, voters []uint64) bool {
 	var prompt, late int
 	for _, id := range voters {
 		switch p := l.peers[id]; {
-		case id == self || p != nil && !l.expiring(p.unheard):
+		case id == self || (p != nil && !l.expiring(p.unheard)):
 			prompt++
 		case p != nil && l.excuses(p.unheard, max(l.allowance(p.delay), least)):
 			late++
@@ -177,7 +177,7 @@ func (l *lateness) sent(m *raftpb.Message) {
 	if t == raftpb.MsgHeartbeatResp && l.slowDisk {
 		m.LogTerm = new(l.sync)
 	}
-	if t == raftpb.MsgPreVote || t == raftpb.MsgVote || t == raftpb.MsgVoteResp && !m.GetReject() {
+	if t == raftpb.MsgPreVote || t == raftpb.MsgVote || (t == raftpb.MsgVoteResp && !m.GetReject()) {
 		l.timer = unheard{}
 	}
 }

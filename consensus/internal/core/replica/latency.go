@@ -82,11 +82,13 @@ func (v *latency) sample(now uint64, newest timedAppend) bool {
 	if v.pending.index == 0 || v.acked < v.pending.index {
 		return false
 	}
-	if v.last = v.waited(now); !v.known {
+	v.last = v.waited(now)
+	if !v.known {
 		v.mean = v.last
 	}
 	v.mean, v.known = (7*v.mean+v.last)/8, v.last <= maxLatency
-	if v.pending = newest; v.acked >= newest.index {
+	v.pending = newest
+	if v.acked >= newest.index {
 		v.pending = timedAppend{}
 	}
 	return true
@@ -126,7 +128,8 @@ func (r *Replica) timeAppends() {
 		case stays || !v.within(own.mean/slowerBy, r.mono):
 			v.wins, v.preferred = 0, false
 		case own.last >= slow && v.within(own.last/slowerBy, r.mono):
-			if v.wins++; v.wins == 1 {
+			v.wins++
+			if v.wins == 1 {
 				v.firstWin = r.mono
 			}
 			v.preferred = v.wins >= slowAppends && r.mono >= v.firstWin+slowFor

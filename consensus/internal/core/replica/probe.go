@@ -63,7 +63,7 @@ func (r *Replica) probing(m *raftpb.Message) (waits bool) {
 		return false
 	}
 	r.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		waits = waits || id == m.GetTo() && p.State == tracker.StateProbe && p.Next == m.GetIndex()+1
+		waits = waits || (id == m.GetTo() && p.State == tracker.StateProbe && p.Next == m.GetIndex()+1)
 	})
 	return waits
 }

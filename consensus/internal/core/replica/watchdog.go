@@ -37,9 +37,11 @@ func (r *Replica) WatchDisk(age, limit uint64) (stalled bool) {
 		}
 	}
 	w.age = age
-	if w.busy++; age == 0 {
+	w.busy++
+	if age == 0 {
 		w.busy = 0
 	}
-	w.stalled = w.stalled || age > hung || age > max(limit, 2*w.longest) && r.quorumIsAhead()
+	// A disk that is only unusually slow counts if the others are faster, because otherwise no leader would do better.
+	w.stalled = w.stalled || age > hung || (age > max(limit, 2*w.longest) && r.quorumIsAhead())
 	return w.stalled
 }

@@ -37,7 +37,8 @@ func (m mutant) commitHint(n *node) {
 		n.hint = blindHint{}
 		return
 	}
-	if n.hint.ticks++; n.hint.ticks < electionTicks {
+	n.hint.ticks++
+	if n.hint.ticks < electionTicks {
 		return
 	}
 	// A fatal error shows in the replica's Err at the end of the turn.

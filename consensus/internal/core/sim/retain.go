@@ -16,7 +16,7 @@ type retainStats struct{ Retaken, Recalled, Expired int }
 
 // park ends a hold and keeps its grant, if it may. The client then retakes it soon, or lets it expire.
 func (c *client) park(h *hold) bool {
-	if !h.retained || h.recalled || h.revoked || c.w.calm || h.guarded && !c.w.cfg.mutant.is(retainGuarded) {
+	if !h.retained || h.recalled || h.revoked || c.w.calm || (h.guarded && !c.w.cfg.mutant.is(retainGuarded)) {
 		return false
 	}
 	if h.idle {

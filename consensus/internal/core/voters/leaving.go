@@ -44,7 +44,8 @@ func (p *Pilot) Depart(v *View, id uint64) Verdict {
 	case v.needed(id):
 		return Finishing
 	}
-	if voters[i].Active = false; met(voters) {
+	voters[i].Active = false
+	if met(voters) {
 		return Kept
 	}
 	return KeptQuorum
@@ -113,14 +114,15 @@ func (v *View) expendable(s *Seat) bool {
 // successor reports whether a member that stays could take a vote, at once or after catching up.
 func (p *Pilot) successor(v *View) bool {
 	patient := p.departing >= 0 && v.Now-p.departing < pendingWait
-	return patient && v.Joining || slices.ContainsFunc(v.Nodes, func(n Node) bool {
+	// In a rollout the successor may not have arrived yet, so for a short time one that is on its way counts.
+	return (patient && v.Joining) || slices.ContainsFunc(v.Nodes, func(n Node) bool {
 		if !v.eligible(&n) {
 			return false
 		}
 		if i := slices.IndexFunc(v.Seats, func(s Seat) bool { return s.ID == n.ID }); i >= 0 {
 			return !v.Seats[i].Voter && !p.stalled(v, &v.Seats[i], p.set.ReplaceAfter)
 		}
-		return p.admissible(v, &n) || patient && !n.Unreachable
+		return p.admissible(v, &n) || (patient && !n.Unreachable)
 	})
 }
 
@@ -159,7 +161,8 @@ func (p *Pilot) release(v *View) Step {
 	for _, s := range v.voters() {
 		n, known := v.node(s.ID)
 		silent := p.seats[s.ID].silent
-		if !s.Active && (!known || !n.Alive || n.Leaving || silent >= 0 && v.Now-silent >= supplanted) {
+		// A missed heartbeat is not enough to lose a vote: gossip must agree, or the silence must last.
+		if !s.Active && (!known || !n.Alive || n.Leaving || (silent >= 0 && v.Now-silent >= supplanted)) {
 			return p.drop(v, s, fmt.Sprintf("%s, and %s is down", why, s.Name))
 		}
 	}

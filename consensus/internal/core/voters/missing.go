@@ -27,7 +27,8 @@ func (p *Pilot) MissingStandbys(v *View) []string {
 	}
 	slices.Sort(idle)
 	idle = idle[:max(0, min(lacking, len(idle)))]
-	if since(&p.lacking, len(idle) > 0, v.Now); p.lacking < 0 || v.Now-p.lacking < missingAfter {
+	since(&p.lacking, len(idle) > 0, v.Now)
+	if p.lacking < 0 || v.Now-p.lacking < missingAfter {
 		return nil
 	}
 	return idle

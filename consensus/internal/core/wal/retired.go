@@ -49,7 +49,8 @@ func readFileSet(opts Options, suffix string) (s fileSet, err error) {
 		return !slices.Contains([]string{segmentSuffix, snapshotSuffix, spareSuffix, tmpSuffix}, filepath.Ext(name))
 	})
 	i := slices.IndexFunc(s.names, isSegment)
-	if s.hasLog = i >= 0; !s.hasLog {
+	s.hasLog = i >= 0
+	if !s.hasLog {
 		return s, nil
 	}
 	path := opts.path(s.names[i])

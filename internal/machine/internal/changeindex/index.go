@@ -39,7 +39,8 @@ type nameRange struct {
 
 // Add records that name has changed at rev.
 func (x *Index) Add(name string, rev command.Rev) {
-	if x.insert(name, rev); x.bytes >= generationBytes {
+	x.insert(name, rev)
+	if x.bytes >= generationBytes {
 		*x = Index{sealed: x.listNewest(), merged: coarsen(union(x.merged, x.sealed))}
 	}
 }
@@ -50,7 +51,8 @@ func (x *Index) insert(name string, rev command.Rev) {
 	}
 	x.saved.BeforeWrite(name)
 	had := len(x.newest)
-	if x.newest[name] = rev; len(x.newest) > had {
+	x.newest[name] = rev
+	if len(x.newest) > had {
 		x.order.add(name)
 		x.bytes += len(name) + nameOverhead
 	}
@@ -68,11 +70,11 @@ func (x *Index) listNewest() []nameRange {
 func (x *Index) Changed(name string, prefix bool, rev command.Rev) (found bool) {
 	// visit is given the ranges that end at name or later, in order, until it returns false.
 	visit := func(r nameRange) bool {
-		overlaps := r.lo <= name || prefix && strings.HasPrefix(r.lo, name)
-		found = found || overlaps && r.rev > rev
+		overlaps := r.lo <= name || (prefix && strings.HasPrefix(r.lo, name))
+		found = found || (overlaps && r.rev > rev)
 		return overlaps && !found
 	}
-	found = x.newest[name] > rev || prefix && x.order.anyWithPrefix(name, func(one string) bool { return x.newest[one] > rev })
+	found = x.newest[name] > rev || (prefix && x.order.anyWithPrefix(name, func(one string) bool { return x.newest[one] > rev }))
 	for _, ranges := range [][]nameRange{x.sealed, x.merged} {
 		i := sort.Search(len(ranges), func(i int) bool { return ranges[i].hi >= name })
 		for i < len(ranges) && visit(ranges[i]) {
@@ -95,7 +97,7 @@ func (x *Index) Memory() uint64 {
 func union(a, b []nameRange) []nameRange {
 	all := make([]nameRange, 0, len(a)+len(b))
 	for len(a)+len(b) > 0 {
-		if len(a) == 0 || len(b) > 0 && b[0].lo < a[0].lo {
+		if len(a) == 0 || (len(b) > 0 && b[0].lo < a[0].lo) {
 			a, b = b, a
 		}
 		if n := len(all); n > 0 && a[0].lo <= all[n-1].hi {

@@ -16,7 +16,8 @@ const shortestRun = 256
 
 // add enters a name that is not there yet.
 func (o *nameOrder) add(name string) {
-	if o.recent = append(o.recent, name); len(o.recent) < shortestRun {
+	o.recent = append(o.recent, name)
+	if len(o.recent) < shortestRun {
 		return
 	}
 	run := slices.Clone(o.recent)

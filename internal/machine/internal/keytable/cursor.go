@@ -73,7 +73,8 @@ func (c Cursor) Delete() {
 	}
 	var other span
 	neighbour := func(o span) bool { other = o; return o.page == s.page }
-	if t.pages.AscendGreaterOrEqual(s, neighbour); other.page == s.page {
+	t.pages.AscendGreaterOrEqual(s, neighbour)
+	if other.page == s.page {
 		t.pages.DescendLessOrEqual(s, neighbour)
 		s, other = other, s
 	}

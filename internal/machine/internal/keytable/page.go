@@ -79,7 +79,8 @@ func (p *page) write(c cell, r *Record) {
 // overwrite reuses the cell of record i for r, if it has the same layout and is not shared.
 func (p *page) overwrite(i int, h header, r *Record) bool {
 	c := p.cell(i)
-	if h[atBlob] = c[atBlob]; header(c) != h || int(p.order[i]) < p.shared {
+	h[atBlob] = c[atBlob]
+	if header(c) != h || int(p.order[i]) < p.shared {
 		return false
 	}
 	p.write(c, r)
@@ -149,14 +150,16 @@ func (p *page) sources(all []source) []source {
 func pack(all []source, epoch uint64, extra int) page {
 	p, blobs := page{count: len(all), epoch: epoch}, 0
 	for _, s := range all {
-		if p.live += len(s.cell); s.cell.hasBlob() {
+		p.live += len(s.cell)
+		if s.cell.hasBlob() {
 			blobs++
 		}
 	}
 	p.data, p.blobs = make([]byte, 0, p.live+max(extra, slack(p.live, p.count))), make([]blob, 0, blobs)
 	for i, s := range all {
 		p.order[i] = uint16(len(p.data))
-		if p.data = append(p.data, s.cell...); s.cell.hasBlob() {
+		p.data = append(p.data, s.cell...)
+		if s.cell.hasBlob() {
 			p.cell(i)[atBlob] = byte(len(p.blobs))
 			p.blobs = append(p.blobs, s.page.blobs[s.cell[atBlob]])
 		}

@@ -54,7 +54,9 @@ type position struct {
 	key  string
 }
 
-func (p position) less(o position) bool { return p.rank < o.rank || p.rank == o.rank && p.key < o.key }
+func (p position) less(o position) bool {
+	return p.rank < o.rank || (p.rank == o.rank && p.key < o.key)
+}
 
 // span is the page for all positions from its own to that of the next span.
 type span struct {
@@ -116,7 +118,8 @@ func (t *Table) From(rank uint64, key string) iter.Seq[*Record] {
 		c := t.Seek(rank, key)
 		t.pages.AscendGreaterOrEqual(c.span, func(s span) bool {
 			for i := c.index; i < s.count; i++ {
-				if s.read(i, &r); !yield(&r) {
+				s.read(i, &r)
+				if !yield(&r) {
 					return false
 				}
 			}
@@ -133,7 +136,8 @@ func (t *Table) Before(rank uint64, key string) iter.Seq[*Record] {
 		c := t.Seek(rank, key)
 		t.pages.DescendLessOrEqual(c.span, func(s span) bool {
 			for i := min(c.index, s.count) - 1; i >= 0; i-- {
-				if s.read(i, &r); !yield(&r) {
+				s.read(i, &r)
+				if !yield(&r) {
 					return false
 				}
 			}

@@ -128,7 +128,8 @@ func (t *Table) convert(b *bucket, from, to command.Limit, keepExcess bool) {
 	for i := 0; i < len(b.leases); i++ {
 		l := &b.leases[i]
 		l.session, l.tokens = 0, min(l.tokens, left)
-		if left -= l.tokens; l.tokens == 0 {
+		left -= l.tokens
+		if l.tokens == 0 {
 			t.end(b, i)
 			i--
 		}

@@ -71,7 +71,8 @@ func (t *Table) update(b *bucket) {
 		b.generation++
 		t.convert(b, was.Limit, *b.limit(), was.keepExcess)
 	}
-	if l.outdated--; l.outdated == 0 {
+	l.outdated--
+	if l.outdated == 0 {
 		l.former = nil
 	}
 }
@@ -86,7 +87,8 @@ func (l *limiter) SetIndex(i int) { l.place = i }
 func (t *Table) add(b *bucket) {
 	l := b.of
 	l.buckets[b.key] = b
-	if l.used.Push(b); len(l.used) == 1 {
+	l.used.Push(b)
+	if len(l.used) == 1 {
 		t.used.Push(l)
 	} else {
 		t.used.Fix(l.place)
@@ -99,7 +101,8 @@ func (t *Table) add(b *bucket) {
 func (t *Table) remove(b *bucket) {
 	l := b.of
 	delete(l.buckets, b.key)
-	if l.used.Remove(int(b.place)); len(l.used) == 0 {
+	l.used.Remove(int(b.place))
+	if len(l.used) == 0 {
 		t.used.Remove(l.place)
 	} else {
 		t.used.Fix(l.place)

@@ -286,7 +286,7 @@ func (t *Table) Check(clock uint64) error {
 			return fmt.Errorf("limits: %q has none that can be", name)
 		}
 		for i, f := range l.former {
-			if !f.Valid() || f.until > clock || i > 0 && f.until < l.former[i-1].until {
+			if !f.Valid() || f.until > clock || (i > 0 && f.until < l.former[i-1].until) {
 				return fmt.Errorf("limits: a former limit of %q is invalid", name)
 			}
 		}
@@ -303,7 +303,7 @@ func (t *Table) Check(clock uint64) error {
 			if b.owed < leased*limit.Span || b.owed > limit.Burst*limit.Span || b.at > clock {
 				return fmt.Errorf("P9: %q %q owes %d at %d, with %d tokens leased", name, key, b.owed, b.at, leased)
 			}
-			if b.of != l || int(b.place) >= len(l.used) || l.used[b.place] != b || b.place > 0 && b.Less(l.used[(b.place-1)/2]) {
+			if b.of != l || int(b.place) >= len(l.used) || l.used[b.place] != b || (b.place > 0 && b.Less(l.used[(b.place-1)/2])) {
 				return fmt.Errorf("limits: %q %q is out of place", name, key)
 			}
 			buckets++
@@ -355,7 +355,8 @@ func (t *Table) bucketFields(k *codec.Coder, l *limiter) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		b := &bucket{of: l}
 		k.Recycle()
-		if b.Fields(k); l.buckets[b.key] != nil {
+		b.Fields(k)
+		if l.buckets[b.key] != nil {
 			k.Fail("key of a limiter twice")
 			return
 		}
@@ -363,7 +364,8 @@ func (t *Table) bucketFields(k *codec.Coder, l *limiter) {
 			k.Fail("bucket of no limit")
 			return
 		}
-		if t.add(b); b.lag() > 0 {
+		t.add(b)
+		if b.lag() > 0 {
 			l.outdated++
 		}
 	}

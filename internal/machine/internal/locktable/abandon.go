@@ -9,7 +9,7 @@ import "github.com/clatter-go/clatter/internal/machine/internal/table"
 // void reports whether a hold or wait only awaits its removal.
 func (r *request) void() bool {
 	s := r.session
-	return s.Ended || s.handover.waits != 0 && !r.held() && (s.Suspended || r.orphaned())
+	return s.Ended || (s.handover.waits != 0 && !r.held() && (s.Suspended || r.orphaned()))
 }
 
 // SessionSuspended ends the waits of a session that was suspended. Its holds stay for the next process.
@@ -49,7 +49,8 @@ func (l *Table) removeAbandoned(a *table.Step, s *Requester) bool {
 
 // stepBack moves the search for void waits past a request.
 func (h *handover) stepBack(r *request) {
-	if h.waits = 0; r.siblings.Prev != nil {
+	h.waits = 0
+	if r.siblings.Prev != nil {
 		h.waits = r.siblings.Prev.seq
 	}
 }

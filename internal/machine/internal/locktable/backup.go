@@ -71,7 +71,8 @@ func (l *Table) Leases(now uint64, delays bool) (leases []time.Duration) {
 		}
 	}
 	for n := range l.taken(now) {
-		if add(n.lease); delays && n.delay > 0 {
+		add(n.lease)
+		if delays && n.delay > 0 {
 			add(table.Later(n.lease, n.delay))
 		}
 	}
@@ -87,7 +88,8 @@ type Delays []lockDelay
 func (l *Table) Delays(now, elapsed uint64, succeeds bool) (kept Delays) {
 	for n := range l.taken(now) {
 		total := table.Later(n.lease, n.delay)
-		if total <= elapsed || n.delay == 0 && !succeeds {
+		// A lease alone keeps a name taken only in a successor, beside which the backup's holders may still run.
+		if total <= elapsed || (n.delay == 0 && !succeeds) {
 			continue
 		}
 		if len(kept) == 0 || kept[len(kept)-1].lock != n.lock {
@@ -120,7 +122,7 @@ func (l *Table) InheritDelays(a *table.Step, old *Table, then uint64) {
 		k := x.lock
 		mine := l.lookup(k.space, k.name)
 		closed, shares := k.delay().after(then, a.Clock)
-		if closed == 0 && len(shares) == 0 || mine != nil && (mine.last >= k.last || mine.holder != nil) {
+		if (closed == 0 && len(shares) == 0) || (mine != nil && (mine.last >= k.last || mine.holder != nil)) {
 			continue
 		}
 		if mine == nil {

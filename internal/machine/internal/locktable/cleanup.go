@@ -18,7 +18,8 @@ func (s *Requester) enlist(r *request) {
 		return
 	}
 	r.siblings = table.Links[request]{Prev: next.siblings.Prev, Next: next}
-	if next.siblings.Prev = r; r.siblings.Prev == nil {
+	next.siblings.Prev = r
+	if r.siblings.Prev == nil {
 		s.bySeq.First = r
 	} else {
 		r.siblings.Prev.siblings.Next = r

@@ -29,7 +29,8 @@ func (r *request) awaitsHandover() bool {
 
 // skip moves a handover past its next hold.
 func (h *handover) skip(r *request) {
-	if h.from = 0; r.siblings.Next != nil && r.siblings.Next.orphaned() {
+	h.from = 0
+	if r.siblings.Next != nil && r.siblings.Next.orphaned() {
 		h.from = r.siblings.Next.seq
 	}
 }
@@ -93,12 +94,13 @@ func (l *Table) HandoverFields(k *codec.Coder) {
 		k.Uint64((*uint64)(&id))
 		k.Uint64(&h.waits)
 		k.Uint64(&h.from)
-		if k.Uint64(&h.until); !k.Reading {
+		k.Uint64(&h.until)
+		if !k.Reading {
 			continue
 		}
 		s := l.sessions.Open(id)
-		if s == nil || s.handover.listed || h.waits != 0 && s.requests[h.waits] == nil ||
-			h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned()) {
+		if s == nil || s.handover.listed || (h.waits != 0 && s.requests[h.waits] == nil) ||
+			(h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned())) {
 			k.Fail(fmt.Sprintf("handover of session %x", uint64(id)))
 			return
 		}

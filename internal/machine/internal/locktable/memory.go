@@ -27,7 +27,8 @@ func (l *Table) CountNames() (names, bytes uint64) {
 func (l *Table) Peaks() (waiters, idle uint64) {
 	for i := range l.names {
 		n := &l.names[i]
-		if idle = max(idle, l.evictable(n)); len(n.ranked) > 0 {
+		idle = max(idle, l.evictable(n))
+		if len(n.ranked) > 0 {
 			waiters = max(waiters, uint64(n.ranked[0].waiting))
 		}
 	}

@@ -24,7 +24,7 @@ func (r *Reservations) Set(hold command.HoldRef, key string) {
 
 // Covering returns the hold whose reservation a transaction uses.
 func (r Reservations) Covering(c *command.Txn) (hold command.HoldRef, ok bool) {
-	if len(c.Ops) != 1 || c.Ops[0].Kind != command.KeyPut && c.Ops[0].Kind != command.KeyUpdate {
+	if len(c.Ops) != 1 || (c.Ops[0].Kind != command.KeyPut && c.Ops[0].Kind != command.KeyUpdate) {
 		return hold, false
 	}
 	for i := range c.Guards {
@@ -54,7 +54,8 @@ func (r *Reservations) Fields(k *codec.Coder) {
 		}
 		key := (*r)[hold]
 		hold.Fields(k)
-		if k.String(&key); k.Reading {
+		k.String(&key)
+		if k.Reading {
 			r.Set(hold, key)
 		}
 	}

@@ -41,7 +41,8 @@ func subjectOf(c *command.Cmd, clusterVersion uint8) string {
 		kind = QueueSubject
 	case command.OpTxn:
 		var txn command.Txn
-		if txn.Fields(&in); len(txn.Checks) == 1 && strings.HasPrefix(txn.Checks[0].Key, command.LatchPrefix) {
+		txn.Fields(&in)
+		if len(txn.Checks) == 1 && strings.HasPrefix(txn.Checks[0].Key, command.LatchPrefix) {
 			return latchSubject + txn.Checks[0].Key
 		}
 		return ""
@@ -71,7 +72,8 @@ func (t *Results) detach(s *subject) {
 	if s == nil || s.voided != 0 {
 		return
 	}
-	if s.results--; s.results == 0 {
+	s.results--
+	if s.results == 0 {
 		delete(t.subjects, s.name)
 	}
 }
@@ -112,7 +114,8 @@ func (s *subject) write(k *codec.Coder, voids uint64) {
 func (t *Results) readSubject(k *codec.Coder) *subject {
 	name, void := "", false
 	k.String(&name)
-	if k.Bool(&void); !void {
+	k.Bool(&void)
+	if !void {
 		return t.attach(name)
 	}
 	t.voids++

@@ -140,7 +140,8 @@ func FreezeMap[V any](k *codec.Coder, b *MapBarrier, m map[string]V, current fun
 
 // WriteMap writes the size of a map and its entries.
 func WriteMap[V any](k *codec.Coder, b *MapBarrier, m map[string]V, current func(*codec.Coder, string, V) (link any)) {
-	if k.Count(len(m)); len(m) > 0 {
+	k.Count(len(m))
+	if len(m) > 0 {
 		k.Defer(FreezeMap(k, b, m, current).WriteAll)
 	}
 }

@@ -11,7 +11,7 @@ func PageOfNames[V any](limit uint64, match func(string) bool, from ...map[strin
 	most := int(min(cmp.Or(limit, MaxPage), MaxPage))
 	for _, m := range from {
 		for name := range m {
-			if len(names) > most && name >= names[most] || !match(name) {
+			if (len(names) > most && name >= names[most]) || !match(name) {
 				continue
 			}
 			if at, found := slices.BinarySearch(names, name); !found {

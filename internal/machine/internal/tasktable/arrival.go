@@ -66,7 +66,8 @@ func (t *Table) freedKeys(a *table.Step, q *queue, tasks []command.TaskSpec) map
 		if !changed {
 			taken = q != nil && q.uniques[s.Unique] != nil
 		}
-		if freed[i] = changed && !taken; s.Replace || !taken {
+		freed[i] = changed && !taken
+		if s.Replace || !taken {
 			held[s.Unique] = !t.diesOnArrival(a, s)
 		}
 	}
@@ -81,5 +82,5 @@ func (t *Table) diesOnArrival(a *table.Step, s *command.TaskSpec) bool {
 // failed reports whether a task is dead, cancelled or forgotten.
 func (t *Table) failed(id command.TaskID) bool {
 	y := t.byID.at(id)
-	return y == nil || y.place >= command.StateStopping && !succeeded(y.place)
+	return y == nil || (y.place >= command.StateStopping && !succeeded(y.place))
 }

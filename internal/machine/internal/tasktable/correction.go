@@ -35,7 +35,8 @@ type corrected uint16
 
 func (n *corrected) Fields(k *codec.Coder) {
 	v := uint64(*n)
-	if k.Uint64(&v); v > math.MaxUint16 {
+	k.Uint64(&v)
+	if v > math.MaxUint16 {
 		k.Fail("number of clock corrections")
 	}
 	if k.Reading {
@@ -57,7 +58,8 @@ func (all corrections) owed(id command.TaskID, have corrected) corrections {
 }
 
 func (all *corrections) Fields(k *codec.Coder) {
-	if codec.List(k, (*[]correction)(all)); len(*all) > math.MaxUint16 {
+	codec.List(k, (*[]correction)(all))
+	if len(*all) > math.MaxUint16 {
 		k.Fail("number of clock corrections")
 	}
 }

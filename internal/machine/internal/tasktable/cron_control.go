@@ -25,7 +25,8 @@ func (t *Table) controlCron(a *table.Step, c *command.ControlCron) command.Resul
 		if r := t.CheckSubmit(a, &command.Submit{Queue: c.Queue, Tasks: make([]command.TaskSpec, 1)}); r.Code != command.OK {
 			return r
 		}
-		if e.Requested = a.Wall; e.Requested == e.Served {
+		e.Requested = a.Wall
+		if e.Requested == e.Served {
 			e.Requested++
 		}
 	default:

@@ -97,7 +97,8 @@ func (q *queue) separateTurns() {
 	for _, l := range q.choosy {
 		l.passed = q.passed
 	}
-	if q.turnsApart = true; q.fair != nil {
+	q.turnsApart = true
+	if q.fair != nil {
 		q.resetTurns()
 	}
 }
@@ -125,7 +126,7 @@ func (b *backlog) Less(o *backlog) bool {
 	if b.tenant.capped != o.tenant.capped {
 		return o.tenant.capped
 	}
-	return b.turn < o.turn || b.turn == o.turn && b.rank < o.rank
+	return b.turn < o.turn || (b.turn == o.turn && b.rank < o.rank)
 }
 
 func (b *backlog) SetIndex(i int) { b.place = i }
@@ -181,7 +182,8 @@ func (q *queue) shift(x *task, from command.TaskState) {
 	q.reorder(n, n.turn)
 	if n.busy == 0 && len(n.backlogs) == 0 {
 		q.index(-tenantMemory)
-		if delete(q.fair.tenants, n.key); len(q.fair.tenants) == 0 {
+		delete(q.fair.tenants, n.key)
+		if len(q.fair.tenants) == 0 {
 			q.fair = nil
 		}
 	}
@@ -351,7 +353,8 @@ func (t *Table) TurnFields(k *codec.Coder) {
 			continue
 		}
 		k.Uint64(&q.fair.turns)
-		if k.Uint64(&q.fair.unkeyed); !k.Reading {
+		k.Uint64(&q.fair.unkeyed)
+		if !k.Reading {
 			k.Defer(q.freezeTenants(k).WriteAll)
 			continue
 		}

@@ -22,10 +22,12 @@ func (t *Table) setGate(x *task, key string) {
 	if old == key {
 		return
 	}
-	if delete(t.gates[old], x.id); len(t.gates[old]) == 0 {
+	delete(t.gates[old], x.id)
+	if len(t.gates[old]) == 0 {
 		delete(t.gates, old)
 	}
-	if x.tie().gate = key; key == "" {
+	x.tie().gate = key
+	if key == "" {
 		return
 	}
 	if t.gates == nil {
@@ -50,11 +52,12 @@ func (t *Table) Gate(a *table.Step, key string, c *command.Submit, answer *comma
 			continue
 		}
 		x := t.byID.at(id)
-		if x == nil || x.place >= command.StateRunning && x.place != command.StateDead {
+		if x == nil || (x.place >= command.StateRunning && x.place != command.StateDead) {
 			continue
 		}
 		t.setGate(x, key)
-		if t.recount(x); x.place != command.StateBlocked && x.place != command.StateDead {
+		t.recount(x)
+		if x.place != command.StateBlocked && x.place != command.StateDead {
 			t.enter(a, x, command.StateScheduled)
 		}
 	}
@@ -69,7 +72,8 @@ func (t *Table) OpenGate(a *table.Step, key string) {
 	for _, id := range table.SortedKeys(waiting) {
 		x := waiting[id]
 		t.setGate(x, "")
-		if t.recount(x); x.place == command.StateWaiting && !x.held() {
+		t.recount(x)
+		if x.place == command.StateWaiting && !x.held() {
 			t.enter(a, x, command.StateScheduled)
 		}
 	}

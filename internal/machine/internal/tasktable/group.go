@@ -133,7 +133,7 @@ func (t *Table) countMember(a *table.Step, x *task, from, to command.TaskState) 
 // reviewGroup ends a group that is closed and has no unfinished member.
 func (t *Table) reviewGroup(a *table.Step, final *task) {
 	g := final.members()
-	g.Ended = g.Ended || g.Closed && g.Pending == 0
+	g.Ended = g.Ended || (g.Closed && g.Pending == 0)
 	if final.place == command.StateWaiting && !final.held() {
 		t.enter(a, final, command.StateScheduled)
 	}
@@ -155,7 +155,8 @@ func (t *Table) closeGroup(a *table.Step, c *command.CloseGroup) command.Result 
 
 // describeGroups adds the groups of a task to its details.
 func (t *Table) describeGroups(x *task, d *command.TaskDetails) {
-	if d.Group = x.memberOf(); d.Group != 0 {
+	d.Group = x.memberOf()
+	if d.Group != 0 {
 		d.GroupQueue = t.QueueOf(d.Group)
 	}
 	if g := x.members(); g != nil {
@@ -179,7 +180,7 @@ func (t *Table) checkGroups() error {
 		}
 	}
 	for _, x := range finals {
-		if g := x.members(); g.Pending != pending[x.id] || !g.Ended && g.Closed && g.Pending == 0 {
+		if g := x.members(); g.Pending != pending[x.id] || (!g.Ended && g.Closed && g.Pending == 0) {
 			return fmt.Errorf("tasks: group %x has %d unfinished members and the state %+v", uint64(x.id), pending[x.id], g.GroupState)
 		}
 	}

@@ -60,7 +60,7 @@ func (x *task) aside() (n uint64) {
 	if x.place == command.StateDead && x.lane != nil {
 		n += laneMemory + uint64(len(x.lane.key))
 	}
-	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart || s.members != nil || s.memberOf != 0 || s.gate != "") {
+	if s := more.ties; s != nil && ((s.line != nil && x.place < command.StateStopping) || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart || s.members != nil || s.memberOf != 0 || s.gate != "") {
 		n += tiesMemory + uint64(len(s.fairKey)+len(s.gate)+24*len(s.after))
 		if s.members != nil {
 			n += groupMemory
@@ -93,7 +93,8 @@ func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (mor
 	case command.OpCron:
 		var c command.Cron
 		c.Fields(in)
-		if more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: c.Tasks}); c.New && t.cron(c.Queue, c.Name) == nil {
+		more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: c.Tasks})
+		if c.New && t.cron(c.Queue, c.Name) == nil {
 			more += size + scheduleMemory
 		}
 	case command.OpUpdateTask:
@@ -102,7 +103,8 @@ func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (mor
 		more = table.Allocated(t.updateGrowth(&c))
 	case command.OpControlCron:
 		var c command.ControlCron
-		if c.Fields(in); c.Action == command.CronRun {
+		c.Fields(in)
+		if c.Action == command.CronRun {
 			more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: make([]command.TaskSpec, 1)})
 		}
 	case command.OpOverrideQueue:
@@ -110,11 +112,11 @@ func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (mor
 			return queueMemory, command.DataShare
 		}
 	case command.OpWant:
-		if t.queues[name] == nil || t.workers >= table.AlwaysAdmitted && t.worker(s, name) == nil {
+		if t.queues[name] == nil || (t.workers >= table.AlwaysAdmitted && t.worker(s, name) == nil) {
 			return size + workerMemory, command.SessionShare
 		}
 	case command.OpQueue:
-		if t.queues[name] == nil || t.declarers.n >= table.AlwaysAdmitted && !t.declarers.has(s, name) {
+		if t.queues[name] == nil || (t.declarers.n >= table.AlwaysAdmitted && !t.declarers.has(s, name)) {
 			return size + workerMemory, command.SessionShare
 		}
 	default:

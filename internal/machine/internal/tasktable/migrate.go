@@ -43,7 +43,7 @@ func (t *Table) migrateLetter(x *task, untold map[command.TaskID]bool) {
 	if x.held() {
 		x.tie().after = slices.DeleteFunc(x.tie().after, func(id command.TaskID) bool {
 			y := t.byID.at(id)
-			return untold[id] || y != nil && succeeded(y.place)
+			return untold[id] || (y != nil && succeeded(y.place))
 		})
 		for _, id := range x.more.ties.after {
 			t.watch(x, id)

@@ -48,7 +48,8 @@ func (s *openSweep) matches(x *task, wall int64) bool {
 // resumeSweep removes and returns the open sweep that c continues, or else returns a new one.
 func (q *queue) resumeSweep(c *command.Sweep) openSweep {
 	for i, s := range q.sweeps {
-		if s.next.Limit = c.Limit; s.next.From == c.From && bytes.Equal(command.Encode(&s.next), command.Encode(c)) {
+		s.next.Limit = c.Limit
+		if s.next.From == c.From && bytes.Equal(command.Encode(&s.next), command.Encode(c)) {
 			q.sweeps = slices.Delete(q.sweeps, i, i+1)
 			return s
 		}
@@ -60,7 +61,7 @@ func (q *queue) resumeSweep(c *command.Sweep) openSweep {
 func (t *Table) keepOpen(a *table.Step, q *queue, s openSweep) {
 	const unfinished = 1<<command.StateStopping - 1
 	c := &s.next
-	if !t.fourth() || c.Filter.States&unfinished == 0 || !c.Purge && c.Action != command.SweepCancel {
+	if !t.fourth() || c.Filter.States&unfinished == 0 || (!c.Purge && c.Action != command.SweepCancel) {
 		return
 	}
 	if s.id == 0 {

@@ -15,7 +15,8 @@ type override struct {
 }
 
 func (o *override) Fields(k *codec.Coder) {
-	if k.Bool(&o.used); o.used {
+	k.Bool(&o.used)
+	if o.used {
 		k.Uint64((*uint64)(&o.set))
 		o.values.Fields(k)
 		o.hidden.Fields(k)

@@ -93,10 +93,10 @@ func (x *task) duplicate() bool {
 // staysDead reports whether Redrive skips a task: it is a duplicate, or it is to run after a task
 // that is one or that this command has skipped.
 func (t *Table) staysDead(x *task, skipped map[command.TaskID]bool) bool {
-	return x.duplicate() || x.held() && slices.ContainsFunc(x.more.ties.after, func(id command.TaskID) bool {
+	return x.duplicate() || (x.held() && slices.ContainsFunc(x.more.ties.after, func(id command.TaskID) bool {
 		y := t.byID.at(id)
-		return skipped[id] || y != nil && y.duplicate()
-	})
+		return skipped[id] || (y != nil && y.duplicate())
+	}))
 }
 
 // orphaned reports whether a dead task is to run after one that is dead, cancelled or forgotten.
@@ -112,7 +112,7 @@ func (t *Table) redriveAll(a *table.Step, f *command.TaskFilter, dead []*task, a
 		if m := x.more.memo; m != nil && m.unique != nil {
 			t.freeIfLapsed(a, x.queue, m.unique.key)
 		}
-		named := len(f.IDs) > 0 || x.expired() && f.States&command.ExpiredTasks != 0
+		named := len(f.IDs) > 0 || (x.expired() && f.States&command.ExpiredTasks != 0)
 		switch {
 		case x.outdated():
 			answer.Superseded++
@@ -134,7 +134,8 @@ func (t *Table) redriveAll(a *table.Step, f *command.TaskFilter, dead []*task, a
 				return command.Result{}
 			}
 			answer.Done++
-			if t.redrive(a, x); x.place == command.StateWaiting || x.place == command.StateBlocked {
+			t.redrive(a, x)
+			if x.place == command.StateWaiting || x.place == command.StateBlocked {
 				clear(cycles) // it may wait for a group
 			}
 		}

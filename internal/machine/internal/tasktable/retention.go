@@ -39,7 +39,7 @@ type share struct {
 func (s *share) weight() uint64 { return s.bytes + s.tasks*taskRoom }
 
 func (s *share) Less(o *share) bool {
-	return s.weight() > o.weight() || s.weight() == o.weight() && s.queue.settings.Queue < o.queue.settings.Queue
+	return s.weight() > o.weight() || (s.weight() == o.weight() && s.queue.settings.Queue < o.queue.settings.Queue)
 }
 
 func (s *share) SetIndex(i int) { s.place = i }
@@ -101,7 +101,8 @@ func (t *Table) keep(x *task) {
 	p.weight += size + taskRoom
 	p.tasks++
 	s.bytes += size
-	if s.tasks++; s.tasks == 1 {
+	s.tasks++
+	if s.tasks == 1 {
 		s.queue = x.queue
 		p.shares.Push(s)
 	} else {
@@ -117,7 +118,8 @@ func (t *Table) unkeep(x *task) {
 	p.weight -= size + taskRoom
 	p.tasks--
 	s.bytes -= size
-	if s.tasks--; s.tasks == 0 {
+	s.tasks--
+	if s.tasks == 0 {
 		p.shares.Remove(s.place)
 	} else {
 		p.shares.Fix(s.place)
@@ -217,7 +219,8 @@ func (t *Table) checkPools() error {
 			if s := &q.shares[i]; s.tasks != have.tasks || s.bytes != have.bytes {
 				return fmt.Errorf("tasks: %d finished tasks of %q with %d bytes are counted as %d and %d", have.tasks, name, have.bytes, s.tasks, s.bytes)
 			}
-			if weight += have.weight(); have.tasks > 0 {
+			weight += have.weight()
+			if have.tasks > 0 {
 				shares++
 			}
 		}
@@ -232,11 +235,11 @@ func (t *Table) checkPools() error {
 // it has changed d. A worker may shorten a default retention while that keeps no task.
 func (t *Table) KeepRetentions(d *command.Declaration) (changed bool) {
 	q := t.queues[d.Queue]
-	if q == nil || d.Withdraw && t.second() {
+	if q == nil || (d.Withdraw && t.second()) {
 		return false
 	}
 	set := d.Set
-	if set == 0 && !d.Worker || !t.second() {
+	if (set == 0 && !d.Worker) || !t.second() {
 		set = setRetentions
 	}
 	defaults, declared := &queue{settings: withDefaults(command.QueueSettings{})}, &queue{settings: q.settings}

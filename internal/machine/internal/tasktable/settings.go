@@ -70,7 +70,8 @@ func (d *declarers) add(id command.SessionID, queue string) {
 }
 
 func (d *declarers) remove(id command.SessionID, queue string) {
-	if delete(d.queues[id], queue); len(d.queues[id]) == 0 {
+	delete(d.queues[id], queue)
+	if len(d.queues[id]) == 0 {
 		delete(d.queues, id)
 	}
 	d.n--

@@ -33,7 +33,8 @@ func (x *task) addFormerHolder() {
 func (x *task) dropMemo() {
 	if q, key := x.queue, x.formerKey(); key != "" {
 		holders := q.formerHolders[key]
-		if holders.Remove(x, amongHolders); holders.First == nil {
+		holders.Remove(x, amongHolders)
+		if holders.First == nil {
 			delete(q.formerHolders, key)
 		} else {
 			q.formerHolders[key] = holders

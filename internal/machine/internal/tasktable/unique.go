@@ -18,7 +18,8 @@ func (w *windows) SetIndex(i int) { w.place = i }
 
 func (t *Table) openWindow(u *unique) {
 	w := &u.queue.windows
-	if w.keys.Push(u); len(w.keys) == 1 {
+	w.keys.Push(u)
+	if len(w.keys) == 1 {
 		t.windows.Push(w)
 	} else {
 		t.windows.Fix(w.place)
@@ -27,7 +28,8 @@ func (t *Table) openWindow(u *unique) {
 
 func (t *Table) closeWindow(u *unique) {
 	w := &u.queue.windows
-	if w.keys.Remove(int(u.place)); len(w.keys) == 0 {
+	w.keys.Remove(int(u.place))
+	if len(w.keys) == 0 {
 		t.windows.Remove(w.place)
 	} else {
 		t.windows.Fix(w.place)

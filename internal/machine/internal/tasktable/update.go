@@ -20,7 +20,8 @@ func (t *Table) updateTask(a *table.Step, c *command.UpdateTask) command.Result 
 	r := revision{priority: x.priority, replace: len(c.Payload) > 0, payload: c.Payload, carry: x.carry()}
 	r.at, r.deadline = t.corrections.times(x)
 	if c.Reschedule {
-		if r.at = after(a, c.Delay); r.deadline != 0 && r.at >= r.deadline {
+		r.at = after(a, c.Delay)
+		if r.deadline != 0 && r.at >= r.deadline {
 			return table.Invalid("the new time is not before the task's deadline; submit a new task instead")
 		}
 	}
@@ -87,7 +88,8 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 		x.tie().own = nil
 		x.allow(s.Own)
 	}
-	if t.revise(a, x, &r); lateOnArrival(a, s) {
+	t.revise(a, x, &r)
+	if lateOnArrival(a, s) {
 		t.reject(a, x, failure{})
 	}
 	return x
@@ -118,7 +120,7 @@ func (t *Table) revise(a *table.Step, x *task, r *revision) {
 		delayed = command.StateRetrying
 	}
 	stays := x.place == command.StateBlocked ||
-		x.place == command.StateReady && r.at <= a.Now() && r.priority == x.priority && x.rank > lost && len(x.line().excluded) == 0
+		(x.place == command.StateReady && r.at <= a.Now() && r.priority == x.priority && x.rank > lost && len(x.line().excluded) == 0)
 	if !stays {
 		t.move(x, command.StateNone, nil)
 	}

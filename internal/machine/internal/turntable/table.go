@@ -151,7 +151,7 @@ func (t *Table) advance(now uint64) {
 		}
 	}
 	if len(stalled) > 0 {
-		t.drop(func(c *claim) bool { return over(c) || !c.running && slices.Contains(stalled, c.session) })
+		t.drop(func(c *claim) bool { return over(c) || (!c.running && slices.Contains(stalled, c.session)) })
 	}
 	for _, c := range t.claims {
 		if !c.running && !slices.ContainsFunc(c.Keys, func(key string) bool { return t.queues[key][0] != c }) {
@@ -187,7 +187,8 @@ func (t *Table) drop(match func(*claim) bool) {
 func (t *Table) remove(c *claim) {
 	same := func(o *claim) bool { return o == c }
 	for _, key := range c.Keys {
-		if t.queues[key] = slices.DeleteFunc(t.queues[key], same); len(t.queues[key]) == 0 {
+		t.queues[key] = slices.DeleteFunc(t.queues[key], same)
+		if len(t.queues[key]) == 0 {
 			delete(t.queues, key)
 		}
 	}

@@ -26,7 +26,8 @@ func startClatter(ctx context.Context, o host.Order, log *slog.Logger) (host.Sys
 	for i := range o.Voters {
 		cfg.Join = append(cfg.Join, address(i))
 	}
-	if cfg.NonVoter = o.Number >= o.Voters; !cfg.NonVoter {
+	cfg.NonVoter = o.Number >= o.Voters
+	if !cfg.NonVoter {
 		cfg.Expect = o.Voters
 	}
 	if o.WAN {

@@ -83,7 +83,7 @@ func validFlags() bool {
 	}
 	return flag.NArg() == 0 && *count >= 0 && *length > 0 && *procs > 0 &&
 		(*lead == "" || slices.Contains(names()[:*voters], *lead)) &&
-		(slices.Contains([]string{"", "leader", "follower", "followers"}, *only) || *only == "nonvoters" && *nonVoters > 0)
+		(slices.Contains([]string{"", "leader", "follower", "followers"}, *only) || (*only == "nonvoters" && *nonVoters > 0))
 }
 
 func names() (all []string) {

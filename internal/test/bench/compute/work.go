@@ -37,7 +37,8 @@ func shareOf(all []task, process int) (share []task) {
 	sums := make([]time.Duration, processes)
 	for _, t := range all {
 		least := slices.Index(sums, slices.Min(sums))
-		if sums[least] += t.Length; least == process {
+		sums[least] += t.Length
+		if least == process {
 			share = append(share, t)
 		}
 	}

@@ -61,7 +61,8 @@ func (b *builder) add(c *client, op command.Op, body command.Message) *call {
 // commit applies the next entry, and returns its outcome.
 func (b *builder) commit() command.Outcome {
 	calls := b.pending
-	if b.pending = nil; b.err != nil || len(calls) == 0 {
+	b.pending = nil
+	if b.err != nil || len(calls) == 0 {
 		return command.Outcome{}
 	}
 	cmds := make([][]byte, len(calls))

@@ -26,7 +26,8 @@ func (b *builder) keys() {
 		case 3:
 			put.TTL, put.RealTime = long, true
 		}
-		if b.write(put); i%3 > 0 {
+		b.write(put)
+		if i%3 > 0 {
 			b.write(command.KeyOp{Kind: command.KeyDelete, Key: put.Key})
 		}
 	}

@@ -87,11 +87,13 @@ func (b *builder) fences() {
 	for i := range 2 * many {
 		run := command.Acquire{Space: command.SpaceFence, Name: name("fence", i), Score: uint64(i + 1)}
 		running := b.acquire(first, run)
-		if run.Score++; i%100 == 0 {
+		run.Score++
+		if i%100 == 0 {
 			b.acquire(second, run)
 			continue
 		}
-		if b.release(first, running); i%2 == 1 {
+		b.release(first, running)
+		if i%2 == 1 {
 			b.do(b.app, command.OpDelete, &command.Delete{Kind: command.RecordFence, Name: run.Name})
 		}
 	}

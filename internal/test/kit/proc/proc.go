@@ -83,7 +83,8 @@ func launch(cmd *exec.Cmd, master io.Reader) (*Process, error) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
-		if started <- err; err != nil {
+		started <- err
+		if err != nil {
 			return
 		}
 		if master != nil {

@@ -78,7 +78,8 @@ func (c *cluster) start(hosts ...int) error {
 		if i == far {
 			peers = []int{far}
 		}
-		if c.starts[i]++; c.starts[i] == 1 {
+		c.starts[i]++
+		if c.starts[i] == 1 {
 			expect = len(peers)
 		}
 		name := fmt.Sprintf("%s.%d", nodeName(i), c.starts[i])

@@ -36,7 +36,8 @@ func passBarrier(ctx context.Context, w *worker) {
 		err = errors.Join(err, outcome.ErrUnknown) // only ErrNoQuorum rules out that the others began with it
 	}
 	call.N = int64(generation)
-	if finish(call, err); err != nil {
+	finish(call, err)
+	if err != nil {
 		return
 	}
 	sleep(ctx, rand.N(500*time.Millisecond))

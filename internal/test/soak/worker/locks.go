@@ -66,7 +66,8 @@ func retake(ctx context.Context, home cluster) {
 			return
 		}
 		sleep(ctx, rand.N(50*time.Millisecond))
-		if use.Start, use.Token = now(), uint64(h.Token()); h.Valid() {
+		use.Start, use.Token = now(), uint64(h.Token())
+		if h.Valid() {
 			record(use)
 		}
 		_ = h.Unlock(ctx) // the final check finds a lock that stays held

@@ -50,7 +50,8 @@ func begin(e event.Event) event.Event {
 
 // finish records a call that has returned err.
 func finish(e event.Event, err error) {
-	if e.Result = resultOf(err); err != nil {
+	e.Result = resultOf(err)
+	if err != nil {
 		e.Err = err.Error()
 	}
 	record(e)

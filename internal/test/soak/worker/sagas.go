@@ -32,7 +32,8 @@ func startSagas(ctx context.Context, w *worker) error {
 	w.write(ctx, 6*time.Second, func(ctx context.Context) {
 		call := begin(event.Event{Kind: event.SagaStart, N: period(sagaPeriod)})
 		err := s.Start(ctx, fmt.Sprint(call.N), sagaState{Run: call.N})
-		if finish(call, err); err == nil {
+		finish(call, err)
+		if err == nil {
 			finish(awaitSaga(ctx, s, call.N))
 		}
 	})

@@ -93,7 +93,7 @@ func (a *agent) verify(ctx context.Context, path string, options []string) {
 // run runs the steps of each feature that the dataset has.
 func (d *dataset) run(steps func(feature) []func(*dataset)) {
 	absent := func(f feature) bool {
-		return f.since > d.Level || f.until != 0 && f.until < d.Level || f.schedule && !d.Schedules
+		return f.since > d.Level || (f.until != 0 && f.until < d.Level) || (f.schedule && !d.Schedules)
 	}
 	concurrently(slices.DeleteFunc(slices.Clone(features), absent), func(f feature) {
 		for _, step := range steps(f) {
@@ -195,7 +195,7 @@ func sameTime(was, now any, postponed time.Duration) bool {
 // expectNext checks that a token or epoch is the one after the noted one. A restore may skip some.
 func expectNext[T ~uint64](d *dataset, what string, got T) {
 	was := noted[T](d, what)
-	expect(got == was+1 || d.restored && got > was, "%s: got %d after %d", what, got, was)
+	expect(got == was+1 || (d.restored && got > was), "%s: got %d after %d", what, got, was)
 }
 
 func collect[T any](seq iter.Seq2[T, error]) (list []T) {

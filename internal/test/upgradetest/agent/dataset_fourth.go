@@ -56,7 +56,8 @@ const conflicts = 6
 func contend(d *dataset) {
 	sum, lost := kv.MapOf[int](d.KV(d.name("contended/"))), 0
 	must(sum.Update(d.ctx, "sum", func(n *int) error {
-		if *n++; lost == conflicts {
+		*n++
+		if lost == conflicts {
 			return nil
 		}
 		lost++

@@ -68,7 +68,8 @@ func readKeys(d *dataset) {
 	}
 	var history []kv.Change
 	for c, err := range store.Watch(d.ctx, "", kv.From(noted[kv.Rev](d, "first revision"))) {
-		if check(err); c.Kind != kv.Synced {
+		check(err)
+		if c.Kind != kv.Synced {
 			history = append(history, c)
 		}
 		if c.Rev >= noted[kv.Rev](d, "last revision") {

@@ -51,7 +51,8 @@ func statusCommand() *cobra.Command {
 		for i, r := range charter.Replicas {
 			wg.Go(func() {
 				a := answer{name: r.Name}
-				if a.Report, a.err = engine.Inquire(ctx, r, key); a.err == nil {
+				a.Report, a.err = engine.Inquire(ctx, r, key)
+				if a.err == nil {
 					a.err = a.charter.UnmarshalBinary(a.Charter)
 				}
 				answers[i] = a

@@ -90,7 +90,7 @@ func (c *chain) apply(height int64, txs [][]byte) ([]abci.ValidatorUpdate, error
 		c.charter = next
 		e.adopt(next)
 	}
-	if left := c.leaving.Swap(&leaving); c.consensus != nil && (amended || left != nil && len(*left) > 0) {
+	if left := c.leaving.Swap(&leaving); c.consensus != nil && (amended || (left != nil && len(*left) > 0)) {
 		c.charterChanged(amended)
 	}
 	return updates, nil

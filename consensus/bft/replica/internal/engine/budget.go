@@ -96,7 +96,8 @@ func (p *pool) ReapMaxBytesMaxGas(maxBytes, _ int64) types.Txs {
 func (p *pool) expect(round int32) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.budget.round = round; round == 0 && !p.budget.slow {
+	p.budget.round = round
+	if round == 0 && !p.budget.slow {
 		return 0
 	}
 	_, size := p.budget.choose(p.entries, maxBlockBytes)

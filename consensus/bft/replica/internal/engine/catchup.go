@@ -52,7 +52,8 @@ func (e *Engine) follow() error {
 		if err != nil {
 			return err
 		}
-		if previous = height; !progress {
+		previous = height
+		if !progress {
 			select {
 			case <-e.ctx.Done():
 			case <-tick.C:
@@ -82,7 +83,7 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 		switch lead := p.height.Load() - height; {
 		case p.base.Load() > height+1:
 			pruned++
-		case lead > 1 || lead == 1 && stalled && f.overdue(height): // a lead of one is normal while the block arrives
+		case lead > 1 || (lead == 1 && stalled && f.overdue(height)): // a lead of one is normal while the block arrives
 			ahead = append(ahead, p)
 		}
 	}

@@ -118,7 +118,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		c.appHash = sum[:]
 	}
 	// After a state transfer, or the loss of files, the blocks do not continue the checkpoint.
-	if state.IsEmpty() || from.Height > state.LastBlockHeight || from.Height < state.LastBlockHeight && (c.blocks.Base() == 0 || c.blocks.Base() > from.Height+1) {
+	if state.IsEmpty() || from.Height > state.LastBlockHeight || (from.Height < state.LastBlockHeight && (c.blocks.Base() == 0 || c.blocks.Base() > from.Height+1)) {
 		if state, err = c.reset(from); err != nil {
 			return false, err
 		}

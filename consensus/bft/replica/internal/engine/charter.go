@@ -29,7 +29,8 @@ func (e *Engine) setPeers(leaving []bft.Replica) {
 	e.settingPeers.Lock()
 	defer e.settingPeers.Unlock()
 	first, second := e.currentCharter().Replicas, e.newestCharter().Replicas
-	if e.tryNewest = !e.tryNewest; e.tryNewest {
+	e.tryNewest = !e.tryNewest
+	if e.tryNewest {
 		first, second = second, first
 	}
 	var peers []mesh.Peer // of several with one key, the first counts

@@ -36,7 +36,8 @@ func (w *deferredWAL) Write(m consensus.WALMessage) error {
 		return nil
 	}
 	w.held = append(w.held, m)
-	if w.writing = w.writing || *w.round > 0 || len(w.held) > maxDeferred; w.writing {
+	w.writing = w.writing || *w.round > 0 || len(w.held) > maxDeferred
+	if w.writing {
 		return w.release()
 	}
 	return nil

@@ -46,7 +46,7 @@ func Export(ctx context.Context, path string, height uint64) (file []byte, err e
 func storedState(dir *datadir.Dir, height uint64) (*app.App, error) {
 	for _, cp := range slices.Backward(dir.Checkpoints()) {
 		header, _, err := decodeCheckpoint(cp, chainID(dir.First))
-		if err != nil || height != 0 && uint64(cp.Height) > height {
+		if err != nil || (height != 0 && uint64(cp.Height) > height) {
 			continue
 		}
 		file, err := dir.OpenState(cp.Height)

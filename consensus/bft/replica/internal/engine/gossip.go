@@ -85,7 +85,7 @@ func (p *gossipPeer) push(round *cstypes.RoundState) {
 	state, parts := p.Get(types.PeerStateKey).(*consensus.PeerState), round.ProposalBlockParts
 	known := state.GetRoundState()
 	inRound := known.Height == round.Height && known.Round == round.Round
-	if inRound && known.Proposal || !inRound && parts.Total() > 1 {
+	if (inRound && known.Proposal) || (!inRound && parts.Total() > 1) {
 		return
 	}
 	p.TrySend(p2p.Envelope{ChannelID: dataChannel, Message: &cmtcons.Proposal{Proposal: *round.Proposal.ToProto()}})
@@ -121,7 +121,7 @@ func (p *gossipPeer) Send(e p2p.Envelope) bool {
 // tooEarly delays the relay of another proposer's large block on slow links. The peer is most likely
 // receiving it already, and a copy on every link would hold up the votes.
 func (p *gossipPeer) tooEarly(m *cmtcons.BlockPart) bool {
-	if m.Part.Proof.Total == 1 && len(m.Part.Bytes) < largeBlock || !p.chain.engine.pool.congested(true) {
+	if (m.Part.Proof.Total == 1 && len(m.Part.Bytes) < largeBlock) || !p.chain.engine.pool.congested(true) {
 		return false
 	}
 	if m.Height != p.relayHeight || m.Round != p.relayRound {

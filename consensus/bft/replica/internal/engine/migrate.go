@@ -42,7 +42,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 		if v.Verify(chainID, cmted.PubKey(key)) == nil {
 			step := voteStep(v.Type)
 			note(storeVote(v.ToProto()))
-			complete = complete || v.Round == r.Round || v.Round == r.Round-1 && step == stepPrecommit
+			complete = complete || v.Round == r.Round || (v.Round == r.Round-1 && step == stepPrecommit)
 		}
 	}
 	// The last vote may not have reached the log. Its digest tells which block it was for.
@@ -55,7 +55,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 		}
 	}
 	justLocked := r.Lock.State == datadir.Locked && r.Lock.Round == r.Round
-	if !justLocked && (!complete || r.Step >= stepPrecommit && compareRecords(newest, r) != 0) {
+	if !justLocked && (!complete || (r.Step >= stepPrecommit && compareRecords(newest, r) != 0)) {
 		r.Lock = datadir.Lock{State: datadir.LockUnknown, Round: r.Round}
 		if r.Step < stepPrecommit {
 			r.Lock.Round--

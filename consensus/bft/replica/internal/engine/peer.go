@@ -76,7 +76,8 @@ func (e *Engine) serve(link *mesh.Link) error {
 	p := &peer{engine: e, link: link, answers: make(chan []byte, 1)}
 	e.mu.Lock()
 	e.peers[p] = struct{}{}
-	if p.chain = e.chain; p.chain != nil {
+	p.chain = e.chain
+	if p.chain != nil {
 		p.chain.users.Add(1)
 		defer p.chain.users.Done()
 	}

@@ -201,7 +201,7 @@ func (p *pool) overdue(age time.Duration) (txs [][]byte, late bool) {
 			txs, size = append(txs, e.tx), size+len(e.tx)
 		}
 	}
-	return txs, late || !p.waiting.IsZero() && now.Sub(p.waiting) >= age
+	return txs, late || (!p.waiting.IsZero() && now.Sub(p.waiting) >= age)
 }
 
 // oldest returns the transaction that has needed a block for longest, or nil.

@@ -190,7 +190,8 @@ func (b *arrivingBlock) add(part *types.Part, check func(*types.PartSet) bool) (
 	if added, err := b.parts.AddPart(part); !added || !b.parts.IsComplete() {
 		return nil, err
 	}
-	if b.valid = check(b.parts); b.valid {
+	b.valid = check(b.parts)
+	if b.valid {
 		ready = allParts(b.parts)
 	}
 	return ready, nil

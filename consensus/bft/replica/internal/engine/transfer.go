@@ -171,7 +171,8 @@ func decodeCheckpoint(cp datadir.Checkpoint, chainID string) (sm.State, *types.C
 func (p *peer) readChunk(height, offset int64) []byte {
 	if p.sending == nil || p.sending.Height != height {
 		p.closeState()
-		if p.sending, _ = p.engine.dir.OpenState(height); p.sending == nil {
+		p.sending, _ = p.engine.dir.OpenState(height)
+		if p.sending == nil {
 			return nil
 		}
 	}

@@ -26,7 +26,8 @@ func cleanUps(r *Rig) {
 	deliver("first")
 	for _, statement := range []string{"DELETE FROM %s WHERE batch = 0", "UPDATE %s SET batch = -1 WHERE batch = 0"} {
 		for _, reopen := range []bool{false, true} {
-			if r.Exec(statement); reopen {
+			r.Exec(statement)
+			if reopen {
 				r = New(r.T, r.Node, r.DB, cfg)
 			}
 			deliver(fmt.Sprint(statement, reopen))

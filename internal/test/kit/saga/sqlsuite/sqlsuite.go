@@ -190,7 +190,8 @@ func (d Database) concurrent(t *testing.T) {
 				all.Go(func() {
 					c, commit := callOf(key, mix[i])
 					run, err := d.deliver(nil, c, commit)
-					if ran[i] = run && commit && !c.Undo; err != nil && (c.Undo || !errors.Is(err, refusal(mix, false))) {
+					ran[i] = run && commit && !c.Undo
+					if err != nil && (c.Undo || !errors.Is(err, refusal(mix, false))) {
 						t.Errorf("%s: %v", key, err)
 					}
 				})

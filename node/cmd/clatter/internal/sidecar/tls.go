@@ -34,7 +34,8 @@ func (s *Server) followTLS(n *node.Node) (_ *tls.Config, stop func()) {
 		config.NextProtos = []string{"h2", "http/1.1"} // net/http does not add them to a result of GetConfigForClient
 		if s.clientCerts {
 			config.SessionTicketsDisabled = true // a ticket could outlive its authority
-			if config.ClientCAs, config.ClientAuth = config.RootCAs, tls.RequireAndVerifyClientCert; s.config.TokenFile != "" {
+			config.ClientCAs, config.ClientAuth = config.RootCAs, tls.RequireAndVerifyClientCert
+			if s.config.TokenFile != "" {
 				config.ClientAuth = tls.VerifyClientCertIfGiven
 			}
 		}

@@ -67,7 +67,8 @@ func Run(c *Command, guardArg string) (Result, error) {
 	died := guard.Wait()
 	switch {
 	case !r.Done:
-		if fallback.killAll(); frozen {
+		fallback.killAll()
+		if frozen {
 			return Result{Code: 128 + int(syscall.SIGKILL), Stopped: true}, nil
 		}
 		return Result{}, fmt.Errorf("the guard process died (%v), so the command was killed", died)

@@ -76,7 +76,7 @@ func (w witnesses) annotate(signals <-chan order, send func(order), done <-chan 
 			return
 		case o := <-signals:
 			time.Sleep(o.At + spread - clock())
-			if w.inside.saw(o) || w.inside == nil && typed(o.Signal, w.group) {
+			if w.inside.saw(o) || (w.inside == nil && typed(o.Signal, w.group)) {
 				o.Reached = w.group
 			}
 			if w.outside.saw(o) {
@@ -146,7 +146,7 @@ func (w *witness) collect() {
 	for timeout := time.After(witnessPatience); ; {
 		select {
 		case o, alive := <-w.lines:
-			if !alive || o.Signal == 0 && o.At >= asked {
+			if !alive || (o.Signal == 0 && o.At >= asked) {
 				return
 			}
 			w.seen = append(w.seen, o)

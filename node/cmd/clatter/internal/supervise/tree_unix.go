@@ -172,7 +172,7 @@ func (t *tree) signalProgram(s syscall.Signal) {
 // It leaves out the processes that the sender has reached itself.
 func (t *tree) forward(o order) {
 	has := func(p process) bool {
-		return o.At >= t.startedAt && (o.Reached == everyone || o.Reached != 0 && p.group == o.Reached)
+		return o.At >= t.startedAt && (o.Reached == everyone || (o.Reached != 0 && p.group == o.Reached))
 	}
 	switch s := o.Signal; {
 	case s == syscall.SIGTERM:
@@ -196,7 +196,7 @@ func (t *tree) terminate() {
 func (t *tree) kill() { t.signal(syscall.SIGKILL) }
 
 func (t *tree) empty() bool {
-	return t.childless.Load() && (adopts || len(t.members()) == 0 && !t.groupExists())
+	return t.childless.Load() && (adopts || (len(t.members()) == 0 && !t.groupExists()))
 }
 
 func (t *tree) groupExists() bool {
