@@ -22,8 +22,8 @@ const (
 
 var (
 	// systemd keeps a comment after a value. If the value has quotes, it drops the space before the comment.
-	spacedComment = regexp.MustCompile(`\s#|#\s`)
-	anyComment    = regexp.MustCompile(`\s#|[^/\\]#[^/\\\d]`)
+	spacedComment = regexp.MustCompile(`\s#|#.*\s`)
+	anyComment    = regexp.MustCompile(`\s#|#\s|#[^/\\]*\s|.#[^/\\\d][^/\\]*$`)
 )
 
 // warnOfLiteralValues logs settings that look as if a shell or a template was expected to process them.
@@ -44,6 +44,7 @@ func (c *Config) warnOfLiteralValues() {
 	}
 	c.warnOfText("Zone", c.Zone)
 	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
+		c.warnOfText("A key of Labels", " "+key) // a comment after a comma becomes a key
 		c.warnOfText("Labels["+display.Quote(key)+"]", c.Labels[key])
 	}
 }

@@ -40,7 +40,8 @@ func TestCommentsAndPlaceholdersInSettingsAreLogged(t *testing.T) {
 	for value, want := range map[string]string{
 		"/data  # on the SSD": "comment", "/data#comment": "comment", "/data# comment": "comment",
 		"$HOME/.local/share/app/clatter": "variable", "/var/lib/application/${name}": "variable", `%APPDATA%\clatter`: "variable", "/srv/<your app>/data": "placeholder",
-		"/srv/c#/data": "", "/mnt/disk#2": "", "#ops": "", `\\host\c$\data`: "", "50%": "",
+		"data/#ssd": "comment", "data#2nd disk": "comment", "%S/clatter": "variable",
+		"C#Projects/data": "", "Ann <ann@example.com>": "", "/srv/c#/data": "", "/mnt/disk#2": "", "#ops": "", `\\host\c$\data`: "", "50%": "",
 	} {
 		for field, c := range map[string]Config{
 			"Dir": {Dir: value}, "SecretFile": {SecretFile: value}, "Backups.Store": {Backups: BackupConfig{Store: backup.Dir(value)}},

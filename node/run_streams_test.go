@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"testing"
 	"time"
@@ -53,6 +54,11 @@ func TestRunDropsTheDeadlineOfAStreamOnlyIfItWasInTouch(t *testing.T) {
 
 		latch := func(ctx context.Context, n *node.Node) error { return n.Latch("l", 1).Wait(ctx) }
 		require.ErrorIs(t, run(latch), context.DeadlineExceeded, "a wait that is built on a watch")
+
+		flush := func(ctx context.Context, n *node.Node) error {
+			return fmt.Errorf("%w; flush: %w", all[0](ctx, n), latch(ctx, n))
+		}
+		require.ErrorContains(t, run(flush), "flush")
 
 		time.AfterFunc(2*time.Second, func() { r.Isolate(0) })
 		err := run(all...)

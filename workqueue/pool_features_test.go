@@ -457,3 +457,32 @@ func TestABurstSpreadsOverIdlePoolsAlsoAfterTheyWereFull(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitersWhoseTurnComesInTimeStayWithinThePool(t *testing.T) {
+	poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		var all usage
+		child := handleQueue(t, nodes[0], "child", Config{}, Workers{N: 20}, working(time.Second))
+		parents := handleQueue(t, nodes[0], "parents", Config{Timeout: 15 * time.Second}, Workers{Pool: NewPool(2), N: 20}, func(ctx context.Context, task *Task[load]) error {
+			assert.NoError(t, submitAndWait(ctx, child.Queue))
+			return working(time.Second, &all)(ctx, task)
+		})
+		for _, id := range parents.fill(t, 20) {
+			requireEnd(t, parents.Queue, id, "done", 1)
+		}
+		require.Equal(t, 2, all.now().peak)
+	})
+}
+
+func TestANearlyFullPoolClaimsLittleOfABurst(t *testing.T) {
+	poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		pool := NewPool(10)
+		q := handleQueue(t, nodes[0], "burst", Config{}, Workers{Pool: pool}, working(time.Minute))
+		handleQueue(t, nodes[0], "long", Config{}, Workers{Pool: pool}, working(time.Minute)).fill(t, 9)
+		pass(time.Second)
+		q.fill(t, 10)
+		pass(100 * time.Millisecond)
+		stats, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.LessOrEqual(t, stats.Running, 2)
+	})
+}

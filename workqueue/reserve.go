@@ -83,7 +83,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	}
 	idle := func() error { return outcome.EndStream(ctx, context.Cause(ctx), q.engine.durables.Ledger.Unserved) }
 	if ctx.Err() != nil {
-		return nil, q.failed("reserve from", idle())
+		return nil, q.failed("reserve from", context.Cause(ctx))
 	}
 	q.engine.env.Hooks.WarnIfShort("Reserve", d)
 	defer q.executor.Readers.Use(q.engine.env, reflect.TypeFor[T]())()

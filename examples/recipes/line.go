@@ -80,6 +80,8 @@ func (p *place) gone(ctx context.Context, key string) error {
 	there := false
 	for c, err := range p.keys.Watch(ctx, key) {
 		switch {
+		case err != nil && ctx.Err() != nil: // node.Run would take the watch's own error for an orderly end
+			return context.Cause(ctx)
 		case err != nil:
 			return err
 		case c.Kind == kv.Init:

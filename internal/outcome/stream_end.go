@@ -12,7 +12,7 @@ type streamEnd struct {
 	orderly bool
 }
 
-func (e streamEnd) Unwrap() error { return e.error }
+func (e *streamEnd) Unwrap() error { return e.error }
 
 // EndStream marks err for [IsOrderlyEnd] if it is the bare cause of ctx, and the cluster was in reach. unserved is
 // the method of that name of the cluster.
@@ -23,19 +23,26 @@ func EndStream(ctx context.Context, err error, unserved func(context.Context) er
 	if ended, ok := errors.AsType[*endedError](unserved(ctx)); !ok || ended.why != nil {
 		return err
 	}
-	return streamEnd{err, true}
+	return &streamEnd{err, true}
 }
 
 // Unfinished removes the mark of [EndStream], for a call that has used a stream to wait for something.
 func Unfinished(err error) error {
 	if IsOrderlyEnd(err) {
-		return streamEnd{err, false}
+		return &streamEnd{err, false}
 	}
 	return err
 }
 
 // IsOrderlyEnd reports whether err only says that a healthy stream has lasted as long as its context.
 func IsOrderlyEnd(err error) bool {
-	end, ok := errors.AsType[streamEnd](err)
-	return ok && end.orderly
+	end, ok := errors.AsType[*streamEnd](err)
+	if !ok || !end.orderly {
+		return false
+	}
+	// Unwrap stops at an error that wraps several, of which another may be a failure.
+	for errors.Is(errors.Unwrap(err), end) {
+		err = errors.Unwrap(err)
+	}
+	return errors.Is(end, err)
 }

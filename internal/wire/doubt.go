@@ -33,15 +33,25 @@ func (d *Doubt) noteMethod(t reflect.Type) {
 	}
 }
 
-// noteField follows the reading of a field, whose value has the msgpack encoding b. before is d from before that.
-func (d *Doubt) noteField(before Doubt, f reflect.StructField, b []byte) {
-	if d.Kind == NoDoubt && f.Tag.Get("json") == "-" {
-		// A Go payload that is passed on has every field, so an empty one means nothing.
-		if v := reflect.New(f.Type); Unmarshal(b, v.Interface()) == nil && !v.Elem().IsZero() {
-			d.Kind = HiddenSet
-		}
+// noteField follows the reading of the field f of a struct, whose value has the msgpack encoding b. before is d from
+// before that. l may be nil.
+func (d *Doubt) noteField(before Doubt, l *structLayout, f reflect.StructField, b []byte) {
+	// A Go payload that is passed on has every field, so an empty one means nothing.
+	if d.Kind == NoDoubt && l != nil && l.hidden[name(f)] && !isEmpty(b, f.Type) {
+		d.Kind = HiddenSet
 	}
 	d.locate(before, f)
+}
+
+func isEmpty(b []byte, t reflect.Type) bool {
+	v := reflect.New(t)
+	if Unmarshal(b, v.Interface()) != nil {
+		return false
+	}
+	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
+		return v.Elem().Len() == 0
+	}
+	return v.Elem().IsZero()
 }
 
 // locate puts the name of f in front of the path, if the doubt has arisen since before.
@@ -68,6 +78,13 @@ func sharesNoField(b []byte, v reflect.Value) bool {
 	if layout == nil || len(layout.fields) == 0 {
 		return false
 	}
+	w := walk{rest: b, budget: MaxElements}
+	if _, n := w.next(); n == 0 {
+		return false
+	}
+	if first, _ := w.next(); layout.fields[string(content(first))].Type != nil { // as in nearly every payload
+		return false
+	}
 	items := new(adapter).open(b)
 	for entry := range slices.Chunk(items, 2) {
 		key := string(content(entry[0]))
@@ -79,7 +96,7 @@ func sharesNoField(b []byte, v reflect.Value) bool {
 			return false
 		}
 	}
-	return len(items) > 0
+	return true
 }
 
 // WrittenAsJSON reports whether b has the text form or the mark of the converted form.

@@ -22,10 +22,11 @@ func TestJSONIsInDoubtOnlyWhereGoNotationBypassesTheType(t *testing.T) {
 	type line struct {
 		Price euroCents `json:"price"`
 	}
+	type Audit struct{ Admin bool }
 	type order struct {
 		Lines []line    `json:"lines"`
 		At    time.Time `json:"at"`
-		Admin bool      `json:"-"`
+		Audit `json:"-"`
 	}
 	const at = `"At": {"$time": "2030-01-02T15:04:05Z"}`
 	for doc, want := range map[string]wire.Doubt{

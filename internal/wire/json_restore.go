@@ -133,7 +133,7 @@ func (r *restorer) members(doc []byte, l *structLayout) bool {
 		if !r.restore(value, f.Type) {
 			return false
 		}
-		r.doubt.noteField(before, f, r.out.Bytes()[start:])
+		r.doubt.noteField(before, l, f, r.out.Bytes()[start:])
 		seen[key] = true
 		r.signs.spelling = r.signs.spelling || l.goOnly[key]
 	}
@@ -147,6 +147,7 @@ func (r *restorer) members(doc []byte, l *structLayout) bool {
 type structLayout struct {
 	fields map[string]reflect.StructField
 	goOnly map[string]bool
+	hidden map[string]bool               // by json:"-", on the field or on a struct that embeds it
 	zero   map[string]msgpack.RawMessage // its zero value, which has the keys that are never omitted
 }
 
@@ -161,6 +162,10 @@ func layoutOf(t reflect.Type) *structLayout {
 		return nil
 	}
 	l := &structLayout{fields: map[string]reflect.StructField{}, goOnly: goOnlyNames(fields(t)), zero: map[string]msgpack.RawMessage{}}
+	l.hidden = map[string]bool{}
+	for _, f := range allFields(t, nil, false) {
+		l.hidden[name(f)] = l.hidden[name(f)] || f.Index == nil
+	}
 	zero, err := marshalZero(t)
 	for _, f := range fields(t) {
 		l.fields[name(f)] = f

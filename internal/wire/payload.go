@@ -176,7 +176,7 @@ func (a *adapter) open(b []byte) (items [][]byte) {
 }
 
 func (a *adapter) structure(items [][]byte, t reflect.Type) error {
-	all, seen := fields(t), map[string]bool{}
+	all, seen, layout := fields(t), map[string]bool{}, layoutOf(t)
 	for f := range exported(t) {
 		if embedded(f) != nil { // it may also be given as a whole
 			all = append(all, f)
@@ -208,7 +208,7 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
-		a.doubt.noteField(before, f, a.out[start:])
+		a.doubt.noteField(before, layout, f, a.out[start:])
 	}
 	return nil
 }

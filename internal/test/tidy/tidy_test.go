@@ -227,8 +227,9 @@ var realTime = map[string]string{
 
 // usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
+	helpers := []string{"inBubble", "bubble", "withCharter", "trials", "simulate", "inCluster", "withMembers", "onPlatform"}
 	for n := range ast.Preorder(f.text) {
-		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble" || id.Name == "withCharter" || id.Name == "trials" || id.Name == "simulate") {
+		if id, ok := n.(*ast.Ident); ok && slices.Contains(helpers, id.Name) {
 			return true
 		}
 	}

@@ -53,7 +53,7 @@ var (
 	described = regexp.MustCompile(`^<[\pL\d_.,:'-]+>$|<[^<>]*\pL[^<>]* [^<>]*>`)
 
 	// reference matches the beginning of a variable or a template.
-	reference = regexp.MustCompile(`\$[A-Za-z_{(]|%[A-Za-z_]{3,}%|\{\{.*\}\}|<\pL[^<>]*>`)
+	reference = regexp.MustCompile(`\$[A-Za-z_{(]|%[A-Za-z_]{3,}%|\{\{.*\}\}|<\pL[^<>@]*>|%[A-Za-z]\b`)
 )
 
 // InSecret reports whether a secret that [Is] accepts still seems to have a placeholder, which deserves a warning.

@@ -119,8 +119,8 @@ func (s *Share) publish(pool poolState) {
 	if s.empty.Load() && s.reserved == 0 && (!pool.mayStall || !s.executor.handBackCostsStart()) {
 		tasks++
 	}
-	if s.empty.Load() && !pool.crowded && s.executor.inbox.len() == 0 && !s.executor.handBackCostsStart() {
-		tasks = max(tasks, min(s.workers, s.Pool.Size))
+	if s.empty.Load() && s.executor.inbox.len() == 0 && !s.executor.handBackCostsStart() {
+		tasks = max(tasks, min(s.workers, s.Pool.Size, s.active+s.reserved+s.Pool.roughly(pool.spare)))
 	}
 	unbacked := max(tasks-s.active-s.reserved, 1) - pool.spare
 	if pool.stalled {

@@ -11,8 +11,8 @@ import (
 //
 // A free slot is first reserved for one queue, and only then does that queue ask for a task. If none
 // comes, the queue is empty: the slot goes to the next queue, and a request stays in the task table,
-// so that nothing polls. It is for all the queue's workers, because the table spreads a burst and honours
-// soft affinity only among the requests that it has. In a crowded pool it is for one task.
+// so that nothing polls. It is for about the spare slots, because the table spreads a burst and honours
+// soft affinity only among the requests that it has. In a full pool it is for one task.
 //
 // That request also stays while the pool is full, because withdrawing and renewing it would cost two
 // log entries for each empty queue whenever a slot is freed. A task that it brings is handed back if it
@@ -25,8 +25,8 @@ type SharedPool struct {
 	shares      []*Share
 	held        int      // slots, including those of handlers whose Handle call has ended
 	resuming    []*slot  // whose handlers have finished waiting, the oldest first
+	resumed     int      // handlers that have got a slot back within the limit
 	scratch     []*Share // for contenders
-	crowded     bool     // it has stalled, and half of its slots have not been spare since
 	lastUpdate  time.Time
 	lastFree    time.Time   // when a slot was last free
 	lastStalled time.Time   // when the pool was last seen stalled
@@ -55,13 +55,7 @@ func (p *SharedPool) update(change func()) {
 	if p.full() && untilStall > 0 && p.stallTimer == nil {
 		p.stallTimer = time.AfterFunc(untilStall, func() { p.update(func() { p.stallTimer = nil }) })
 	}
-	// Each change costs a log entry for each empty queue, so the two conditions are far apart.
-	if untilStall <= 0 {
-		p.crowded = true
-	} else if 2*spare >= p.Size {
-		p.crowded = false
-	}
-	state := poolState{spare: spare, crowded: p.crowded, stalled: untilStall <= 0, mayStall: p.full() && now.Sub(p.lastStalled) < stallMemory}
+	state := poolState{spare: spare, stalled: untilStall <= 0, mayStall: p.full() && now.Sub(p.lastStalled) < stallMemory}
 	for _, s := range p.shares {
 		s.publish(state)
 	}
@@ -69,9 +63,18 @@ func (p *SharedPool) update(change func()) {
 
 type poolState struct {
 	spare    int // slots that are neither held nor reserved
-	crowded  bool
 	stalled  bool
 	mayStall bool // the pool is full, and has stalled within stallMemory
+}
+
+// roughly rounds a number of spare slots to the size, a half of it, a quarter and so on. Each change of the result
+// costs a log entry for each empty queue.
+func (p *SharedPool) roughly(spare int) int {
+	n := p.Size
+	for 4*spare < 3*n {
+		n /= 2
+	}
+	return n
 }
 
 func (p *SharedPool) full() bool { return p.held >= p.Size }
@@ -89,6 +92,7 @@ func (p *SharedPool) assign() (spare int) {
 	for p.held+reserved < p.Size {
 		if len(p.resuming) > 0 {
 			p.resuming[0].setHeld(true)
+			p.resumed++
 			continue
 		}
 		s := p.next()

@@ -17,7 +17,7 @@ type slot struct {
 	held     bool
 	retired  bool          // it is never held again
 	replaced bool          // its handler hangs, and the queue has an extra worker
-	exceeded bool          // it has been taken beyond the limit
+	exceeded bool          // it has been taken beyond the limit to avoid the timeout
 	waits    int           // that its handler is in
 	resumed  chan struct{} // nil unless it is in SharedPool.resuming; closed when it leaves
 }
@@ -156,31 +156,40 @@ func (s *Suspension) End(ctx context.Context) {
 	p := t.share.Pool
 	var resumed chan struct{}
 	var overdue <-chan time.Time
+	var served int // SharedPool.resumed when overdue was set
 	p.update(func() {
 		t.waits--
 		if t.waits == 0 && !t.retired {
-			resumed, overdue = make(chan struct{}), t.overdue(ctx)
+			resumed, overdue, served = make(chan struct{}), t.overdue(ctx), p.resumed
 			t.resumed, p.resuming = resumed, append(p.resuming, t)
 		}
 	})
 	if resumed == nil {
 		return
 	}
-	select {
-	case <-resumed:
-		return
-	case <-overdue:
-	case <-ctx.Done():
-	}
-	p.update(func() {
-		if t.resumed == resumed {
-			t.setHeld(true)
-			t.exceeded = true
+	for {
+		select {
+		case <-resumed:
+			return
+		case <-overdue:
+		case <-ctx.Done():
 		}
-	})
+		p.update(func() {
+			switch {
+			case t.resumed != resumed:
+			case ctx.Err() != nil:
+				t.setHeld(true)
+			case p.resumed-served > slices.Index(p.resuming, t): // at this rate, its turn comes in time
+				overdue, served = t.overdue(ctx), p.resumed
+			default:
+				t.setHeld(true)
+				t.exceeded = true
+			}
+		})
+	}
 }
 
-// overdue returns a channel that fires when a handler must stop waiting for its slot in order not to time out.
+// overdue returns a channel that fires when a handler may have to stop waiting for its slot in order not to time out.
 // Nobody knows how much work it has left, so it keeps half of its remaining time. The channel is nil for an
 // attempt without a timeout, and in a pool of one, which programs use as a lock.
 func (t *slot) overdue(ctx context.Context) <-chan time.Time {

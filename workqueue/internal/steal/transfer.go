@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxTransfer limits a call to a peer that keeps answering others.
-	maxTransfer = 2 * time.Minute
+	// maxTransfer limits a call to a peer that keeps answering others. The transport allows no longer for a message.
+	maxTransfer = 30 * time.Second
 	probeEvery  = RequestTimeout / 8
 )
 
@@ -22,18 +22,22 @@ func Transfer(ctx context.Context, e *executor.Env, hold time.Duration, to, meth
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer time.AfterFunc(hold+probeEvery, func() {
-		e.Go(func() { whileAnswering(ctx, e, to, func() { cancel(context.DeadlineExceeded) }) })
+		e.Go(func() { whileAnswering(ctx, e, to, method, func() { cancel(context.DeadlineExceeded) }) })
 	}).Stop()
 	return e.Peers.Call(ctx, to, method, peermsg.Encode(req))
 }
 
 // whileAnswering probes a peer until ctx ends, and calls giveUp after a silence or after maxTransfer. The probe
 // cancels no tasks, which every release answers without an effect.
-func whileAnswering(ctx context.Context, e *executor.Env, peer string, giveUp func()) {
+func whileAnswering(ctx context.Context, e *executor.Env, peer, method string, giveUp func()) {
 	silence := time.AfterFunc(e.Stretch(RequestTimeout)-probeEvery, giveUp)
 	defer silence.Stop()
 	defer time.AfterFunc(maxTransfer, giveUp).Stop()
 	for ctx.Err() == nil {
+		if method == peermsg.MethodSteal && e.IsDraining() { // Leave waits for the call, and would only hand its tasks back
+			<-ctx.Done()
+			return
+		}
 		if _, err := e.Peers.Call(ctx, peer, peermsg.MethodCancel, peermsg.Encode(&peermsg.Cancel{})); err == nil {
 			silence.Reset(e.Stretch(RequestTimeout))
 		}

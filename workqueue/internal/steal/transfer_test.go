@@ -27,12 +27,25 @@ func (p dyingPeer) Call(ctx context.Context, _, method string, _ []byte) ([]byte
 }
 
 func TestATransferEndsWhenItsPeerFallsSilent(t *testing.T) {
-	for life, want := range map[time.Duration]time.Duration{0: RequestTimeout, time.Minute + 1: time.Minute + RequestTimeout, time.Hour: maxTransfer + probeEvery} {
+	for life, want := range map[time.Duration]time.Duration{0: RequestTimeout, 10*time.Second + 1: 10*time.Second + RequestTimeout, time.Hour: maxTransfer + probeEvery} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			e := &executor.Env{Ctx: t.Context(), Peers: dyingPeer{death: began.Add(life)}}
 			_, err := Transfer(t.Context(), e, 0, "victim", peermsg.MethodDone, &peermsg.Report{})
 			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, want, time.Since(began))
+		})
+	}
+}
+
+func TestANodeThatLeavesWaitsForSlowReportsButNotForSlowSteals(t *testing.T) {
+	for method, want := range map[string]time.Duration{peermsg.MethodSteal: RequestTimeout, peermsg.MethodDone: maxTransfer + probeEvery} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			e := executor.NewEnv("thief", "", nil, dyingPeer{death: began.Add(time.Hour)}, nil)
+			close(e.Draining)
+			_, err := Transfer(t.Context(), e, 0, "victim", method, &peermsg.Report{})
+			require.Error(t, err)
 			require.Equal(t, want, time.Since(began))
 		})
 	}
