@@ -35,7 +35,7 @@ func (e *Engine) why() error {
 	}
 	if others := e.strangerNames(); len(others) > 0 && e.onlyProcessBelongs() {
 		advice = "; another cluster of the same name answers instead (" + list(others) + "): check whether the old voters can return; " +
-			"if that cluster has replaced theirs, restart this node, after any restore into it that is planned"
+			"if a new cluster has replaced theirs, restart this node, after any restore into it that is planned"
 	}
 	if late := lag.Of(e); late.Noticeable() {
 		advice += "; " + late.String() + ": " + lag.Advice
