@@ -102,7 +102,9 @@ func (k *KV) changes(ctx context.Context, prefix string, r read) iter.Seq2[Chang
 	return func(yield func(Change, error) bool) {
 		err := watch(ctx, prefix, r, func(c Change) bool { return yield(c, nil) })
 		if err != nil {
-			yield(Change{}, fmt.Errorf("watch %s: %w", display.Quote(prefix), outcome.EndStream(ctx, err, k.keeper.Unserved)))
+			// Not a method value, because a store without a cluster must still report its error.
+			unserved := func(ctx context.Context) error { return k.keeper.Unserved(ctx) }
+			yield(Change{}, fmt.Errorf("watch %s: %w", display.Quote(prefix), outcome.EndStream(ctx, err, unserved)))
 		}
 	}
 }

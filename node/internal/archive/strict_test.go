@@ -60,6 +60,7 @@ func TestAStrictClusterServesOnlyWhileItsClaimIsValid(t *testing.T) {
 				for _, n := range f.ready(all...) {
 					require.Equal(f, "before", f.get(n))
 				}
+				time.Sleep(300 * time.Millisecond) // a follower asks its leader for the reason every 250 ms
 				require.Empty(f, f.status(all[0]).Suspended)
 			})
 		})

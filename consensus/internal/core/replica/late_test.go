@@ -136,3 +136,16 @@ func TestEntriesAreLargerOnlyWhileCommitsWaitForAProcessor(t *testing.T) {
 		require.Equal(t, test.want, bytes, "late: %v", test.late)
 	}
 }
+
+func TestALeaderKnowsOfASlowDiskForAsLongAsItIsReported(t *testing.T) {
+	c := newCluster(t, 3)
+	leader := c.elect(1)
+	c.nodes[2].SyncTime(2*second, true)
+	c.pass(second)
+	require.True(t, leader.SlowerDisk(2))
+	require.False(t, leader.SlowerDisk(3))
+
+	c.nodes[2].SyncTime(10*msec, false)
+	c.pass(second)
+	require.False(t, leader.SlowerDisk(2))
+}

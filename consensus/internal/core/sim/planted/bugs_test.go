@@ -51,6 +51,12 @@ var raftBugs = []bug{
 		test: replica + "TestACandidateWaitsForTheVoteOfALateVoter",
 	},
 	{
+		name: "voters report no slow disk",
+		rows: []string{"MsgHeartbeatResp: Carries the sync time"},
+		file: replica + "late.go", find: "m.LogTerm = new(l.sync)", with: "if !BUG { $0 }",
+		test: replica + "TestALeaderKnowsOfASlowDiskForAsLongAsItIsReported",
+	},
+	{
 		name: "no tick is withheld",
 		rows: []string{"Ticks that would end an election timeout"},
 		file: replica + "late.go", find: "return !wait", with: "return BUG || !wait",
