@@ -236,7 +236,7 @@ type host struct {
 }
 
 // errNamedSeed is about a seed in the form of etcd's --initial-cluster, or of Kafka's list of voters.
-const errNamedSeed = noAddress(`a seed takes no "name=" prefix, and no "id@": use host:port`)
+const errNamedSeed = noAddress(`a seed takes no "id@" or "name=" prefix: use host:port`)
 
 // hostOf looks at the form only. A name that nobody can resolve yet is no mistake: in many clusters
 // it comes to be with the first node.

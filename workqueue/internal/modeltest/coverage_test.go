@@ -44,7 +44,7 @@ func TestEveryTaskOptionIsDrawn(t *testing.T) {
 	options := 0
 	inspectSource(t, "../../*.go", func(file string, n ast.Node) {
 		f, ok := n.(*ast.FuncDecl)
-		if !ok || strings.HasSuffix(file, "_test.go") || !f.Name.IsExported() || f.Type.Results == nil {
+		if !ok || strings.HasSuffix(file, "_test.go") || !f.Name.IsExported() || f.Recv != nil || f.Type.Results == nil {
 			return
 		}
 		if types.ExprString(f.Type.Results.List[0].Type) == "TaskOption" {

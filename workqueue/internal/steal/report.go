@@ -53,7 +53,7 @@ func (o *Victim) send() {
 			return
 		}
 		// Sent again until it is acknowledged: the origin counts the first copy and ignores the rest.
-		_, err := Transfer(e.Ctx, e, 0, o.Name, peermsg.MethodDone, &m)
+		_, err := o.Call(peermsg.MethodDone, &m)
 		if err == nil {
 			o.told(len(m.Ends))
 			pause = RetryDelay

@@ -13,7 +13,27 @@ const (
 	// maxTransfer limits a call to a peer that keeps answering others. The transport allows no longer for a message.
 	maxTransfer = 30 * time.Second
 	probeEvery  = RequestTimeout / 8
+
+	// slowMemory is how long the link to a victim counts as slow after a slow call.
+	slowMemory = time.Minute
 )
+
+// Call is [Transfer] once the link to the victim has proved slow. Until then it gives up after RequestTimeout, so that
+// a single call that hangs keeps no tasks from other thieves for long.
+func (o *Victim) Call(method string, req peermsg.Message) ([]byte, error) {
+	e, began := o.thief.engine, time.Now()
+	defer func() {
+		if time.Since(began) >= RequestTimeout {
+			o.slowAt.Store(new(time.Now()))
+		}
+	}()
+	if at := o.slowAt.Load(); at != nil && began.Sub(*at) < slowMemory {
+		return Transfer(e.Ctx, e, 0, o.Name, method, req)
+	}
+	ctx, cancel := e.RequestContext(e.Ctx, RequestTimeout)
+	defer cancel()
+	return e.Peers.Call(ctx, o.Name, method, peermsg.Encode(req))
+}
 
 // Transfer makes a call that carries payloads or results, which may take long on a slow link. It fails once the peer
 // has been silent for RequestTimeout, so a dead peer costs no more than in any other call. hold is how long the
