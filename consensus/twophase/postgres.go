@@ -96,7 +96,15 @@ func (p *SQL) Prepare(ctx context.Context, tx *Tx, work func(ctx context.Context
 	case work == nil:
 		return tx.Prepare(ctx, part, nil)
 	}
-	return tx.prepare(ctx, part, func(ctx context.Context, b *branch) error { return p.prepare(ctx, b, work) })
+	// A failure of tx ends the branch's context only a moment later. That could interrupt PREPARE TRANSACTION, and
+	// leave the branch with its locks to recovery.
+	unlessFailed := func(ctx context.Context, conn *sql.Conn) error {
+		if err := work(ctx, conn); err != nil {
+			return err
+		}
+		return tx.preparing.Err()
+	}
+	return tx.prepare(ctx, part, func(ctx context.Context, b *branch) error { return p.prepare(ctx, b, unlessFailed) })
 }
 
 // hold takes over the connection of a prepared branch.
