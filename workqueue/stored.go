@@ -19,6 +19,8 @@ func (f *internals) Stored() stored.Engine {
 // hiddenOptions is embedded in Queue for outboxes.
 type hiddenOptions = hidden.Field[internalOptions]
 
+var _ hiddenOptions // the linter does not see its use in another package
+
 type internalOptions struct{}
 
 // Divert returns an option with which Submit calls save and sends nothing.

@@ -131,6 +131,7 @@ func (h *hand) acknowledged(batch []command.End, refused []uint64) {
 	if h.ctx.Err() == nil {
 		for i := range batch {
 			token := batch[i].Claim
+			delete(h.returning, token)
 			switch c := h.claims[batch[i].ID]; {
 			case c == nil || c.job.Claim != token:
 			case batch[i].How != command.EndReceived || slices.Contains(refused, uint64(i)):

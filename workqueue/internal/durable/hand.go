@@ -50,6 +50,9 @@ type hand struct {
 	recheckd bool          // another one is wanted after it
 	empty    chan struct{} // closed when claims becomes empty; nil if nobody waits
 
+	// returning has the refused claims whose tasks are not back in the ledger yet.
+	returning map[command.Token]struct{}
+
 	// By claim: told once the ledger has its end, also if the task is ours again by then. They do not block.
 	heard map[command.Token]func(current bool)
 
@@ -129,6 +132,7 @@ func newHand(d *Queue, c tenure, session command.SessionID) *hand {
 	h := &hand{
 		durable: d, claimer: c, session: session, supplied: wait.NewSignal(),
 		claims: map[command.TaskID]*claim{}, refused: map[command.Token]struct{}{}, heard: map[command.Token]func(bool){},
+		returning: map[command.Token]struct{}{},
 	}
 	// The handlers' contexts hang on this one, and the session's ends for its owner before
 	// anybody else can be given its claims.
@@ -383,7 +387,7 @@ func (h *hand) disown(id command.TaskID, token command.Token) {
 	if _, told := h.refused[token]; told || h.ctx.Err() != nil {
 		return
 	}
-	h.refused[token] = struct{}{}
+	h.refused[token], h.returning[token] = struct{}{}, struct{}{}
 	h.report(command.End{ID: id, Claim: token, How: command.EndRelease, Unstarted: true})
 }
 

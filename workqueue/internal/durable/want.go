@@ -21,7 +21,8 @@ func (h *hand) desired() (n, target int) {
 	if h.durable.engine.IsDraining() || len(h.claims)-h.open > maxBehind {
 		return 0, target
 	}
-	busy := h.busy()
+	// A request that overtook the return of a task would get a later task in its place.
+	busy := h.busy() + len(h.returning)
 	// Handlers that outlive their claims keep their workers. A full pool would hand back at once what was
 	// claimed in their place, again and again.
 	if h.durable.Pooled() {
