@@ -72,6 +72,9 @@ func (e *Engine) BeginLeave(permanent bool) {
 
 // announceLeave keeps whoever leads informed until Leave takes over.
 func (e *Engine) announceLeave(ctx context.Context) {
+	// A new leader is known just before it serves, and may give this node its vote back two ticks later. The
+	// first retries must come sooner than that.
+	retry := wait.Backoff{First: e.cfg.Pace.Tick / 8, Max: 2 * e.cfg.Pace.Tick}
 	for ctx.Err() == nil {
 		_, _, hintChanged := e.hint.Read()
 		flags, _ := e.departure.add(0)
@@ -80,9 +83,14 @@ func (e *Engine) announceLeave(ctx context.Context) {
 		}
 		pause := time.Second
 		if _, err := e.askToDepart(ctx, flags); err != nil && voter.RemoteCode(err) != transport.NotFound {
-			pause = 2 * e.cfg.Pace.Tick
+			pause = retry.Next()
 		}
 		wait.Await(ctx, pause, hintChanged, nil)
+		select {
+		case <-hintChanged:
+			retry.Reset()
+		default:
+		}
 	}
 }
 
