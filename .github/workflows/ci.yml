@@ -24,13 +24,13 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests and the linter need the released commits
           persist-credentials: false
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             /go
             ~/.cache/go-build
           key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}
-      - uses: mamba-org/setup-micromamba@v2 # installs the S3 server, and Python, Node.js and the linters for the API clients
+      - uses: mamba-org/setup-micromamba@v3 # installs the S3 server, and Python, Node.js and the linters for the API clients
         with:
           init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user

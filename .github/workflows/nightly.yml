@@ -38,7 +38,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2 # installs Kubernetes and Compose
+      - uses: mamba-org/setup-micromamba@v3 # installs Kubernetes and Compose
         with:
           init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
@@ -49,7 +49,7 @@ jobs:
         run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY"
       - name: Keep soak histories and fuzz inputs
         if: ${{ failure() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: failure-${{ strategy.job-index }}
           if-no-files-found: ignore

@@ -24,11 +24,11 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # published files must not depend on what other runs have stored
-      - uses: mamba-org/setup-micromamba@v2 # installs the tools that pack the clients
+      - uses: mamba-org/setup-micromamba@v3 # installs the tools that pack the clients
         with:
           init-shell: none
       - run: .ci/release --build "$GITHUB_REF_NAME"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: commands
           path: dist/${{ github.ref_name }}
@@ -42,7 +42,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           name: commands
       - run: sha256sum --check SHA256SUMS
