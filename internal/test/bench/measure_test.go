@@ -52,9 +52,9 @@ func TestTheSystemsOfTheREADMEAlternateInAllRounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	for row, want := range map[string]string{
-		"durable":       "clatter river asynq asynq river clatter clatter river asynq asynq river clatter clatter river asynq",
-		"api/write":     "clatter etcd etcd clatter",
-		"lock/async-64": "clatter clatter clatter clatter clatter",
+		"durable":      "clatter river asynq asynq river clatter clatter river asynq asynq river clatter clatter river asynq",
+		"api/write":    "clatter etcd etcd clatter",
+		"lock/async-1": "clatter clatter clatter clatter clatter",
 	} {
 		var order []string
 		for _, j := range p.jobs(5) {
@@ -68,7 +68,7 @@ func TestTheSystemsOfTheREADMEAlternateInAllRounds(t *testing.T) {
 	}
 }
 
-func TestTheREADMEStatesTheMethodAndEachP99OfItsResults(t *testing.T) {
+func TestTheREADMEHasOnlyMediansAndTheBenchmarksPageTheDetails(t *testing.T) {
 	rec := &record{Processes: true}
 	add := func(row, peer string, rate, p99 float64) {
 		rec.add(outcome{Row: row, Peer: peer, Round: 1, Time: 3 * time.Second, Results: []result{{peer, "", rate, perSecond}, {peer, p99Part, p99, "ms"}}})
@@ -76,19 +76,31 @@ func TestTheREADMEStatesTheMethodAndEachP99OfItsResults(t *testing.T) {
 	add("lock/async-1", ours, 600, 2)
 	add("lock/1", "etcd", 200, 7)
 	add("durable", ours, 900, 4)
-	add("durable", "river", 100, 8)
+	add("durable", "river", 1800, 8)
+	rec.add(outcome{Row: "failover", Peer: ours, Round: 1, Results: []result{{ours, "", 300, "ms"}}})
+	rec.add(outcome{Row: "failover", Peer: "etcd", Round: 1, Results: []result{{"etcd", "", 900, "ms"}}})
 	files, err := render(root, rec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{
-		"| Workload | clatter | etcd | River |",
-		"| 600/s, p99 2 ms | 200/s, p99 7 ms<br>3.0× |  |",
-		"| 900/s, p99 4 ms |  | 100/s, p99 8 ms<br>9.0× |",
-		"1 round of 3 s, in which the systems take turns",
+	for page, wanted := range map[string][]string{
+		"README.md": {
+			"| Workload | clatter | etcd | River |",
+			"| **600/s** | 200/s |  |",
+			"| 900/s |  | **1,800/s** |",
+			"| **300 ms** | 900 ms |  |",
+			"1 round of 3 s, in which the systems take turns",
+		},
+		"docs/benchmarks.md": {
+			"| 3 processes | 600/s, p99 2 ms | 200/s, p99 7 ms<br>clatter 3.0× |",
+			"| 3 processes, 64 workers each | 900/s, p99 4 ms | 1,800/s, p99 8 ms<br>clatter 0.50× |",
+			"| 300 ms | 900 ms<br>clatter 3.0× |",
+		},
 	} {
-		if !strings.Contains(files[root+"/README.md"], want) {
-			t.Errorf("the README lacks %q", want)
+		for _, want := range wanted {
+			if !strings.Contains(files[root+"/"+page], want) {
+				t.Errorf("%s lacks %q", page, want)
+			}
 		}
 	}
 }

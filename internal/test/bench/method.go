@@ -35,7 +35,7 @@ func (rec *record) headlineMethod() string {
 	}
 	return "These are medians of " + rounds + ", in which the systems take turns. The callers are spread over three processes. With clatter and etcd, each of those\n" +
 		"embeds one member; Redis, asynq's Redis and River's PostgreSQL are single servers. A single caller is at the leader.\n" +
-		"A task counts when its handler has run, and its p99 is that of the submit.\n" + rec.failures()
+		"A task counts when its handler has run.\n" + rec.failures()
 }
 
 // describe says where and how the run took place, and what failed in it.
@@ -53,8 +53,7 @@ In the tables with a column for each system, **each member is a process of its o
 are the members' processes, and a call is a function call. With the other systems and in the gRPC rows, they are clients over TCP. A single caller is at the leader, and so are all of hashicorp/raft's.
 For failover, the leader's process gets SIGKILL. p99 is the median of the rounds' 99th percentiles, and for a task that of its submit.` + rec.shortenedPeers() + `
 
-In the table with the column "Against" and under [Scale](#scale), clatter's nodes and their callers stay **in one process**, as do the embedded peers there, such as JetStream and etcd. Only the voters
-of the 300 nodes, of the 1,000 queues and of the million tasks are processes of their own.
+Where a row's set-up has **one process**, that also holds the callers. Embedded peers, such as JetStream and etcd, then run in one process too.
 `
 }
 

@@ -46,7 +46,7 @@ func render(repository string, rec *record) (map[string]string, error) {
 	tasks := rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), func(r row) bool { return !isTask(r) }), page.peers)
 	files := map[string]string{filepath.Join(repository, "docs/benchmarks.svg"): rec.chart()}
 	return spliceAll(repository, files, map[string]map[string]string{
-		"README.md": {"headline": rec.peerTable(headline.rows, headline.peers) + "\n" + rec.headlineMethod()},
+		"README.md": {"headline": rec.headlineTable(headline.rows, headline.peers) + "\n" + rec.headlineMethod()},
 		"docs/benchmarks.md": {
 			"run":    rec.describe(),
 			"peers":  rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), isTask), page.peers),

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"time"
 )
 
@@ -14,6 +16,7 @@ type sharedMeasurement func(context.Context, *bench, *deployment) error
 // row is a line of the tables. Its name is a group, and a size after a slash.
 type row struct {
 	name, title string
+	setUp       string // where clatter's nodes run, unless that is threeProcesses
 	shared      sharedMeasurement
 	alone       measurement // instead of shared: has a process of its own, and starts what it needs
 	suite       *suite      // instead of both
@@ -25,6 +28,20 @@ type row struct {
 	extra       bool        // is not in the main run of docs/benchmarks.md, and runs only on request
 }
 
+// These are the set-ups that several rows share.
+const (
+	threeProcesses = "3 processes"
+	oneProcess     = "3 nodes in 1 process"
+	remoteCallers  = "3 processes, callers in 3 more"
+	allInOne       = "All nodes in 1 process"
+	votersApart    = "3 processes for the voters, 1 for the rest"
+)
+
+// heading returns the first two cells of the line for a part of the row.
+func (r row) heading(part string) []string {
+	return []string{strings.TrimSuffix(r.title+", "+part, ", "), cmp.Or(r.setUp, threeProcesses)}
+}
+
 const chartRows = "lock/64,handover,write/256,read/64,failover,durable"
 
 var rows = []row{
@@ -32,7 +49,7 @@ var rows = []row{
 	{name: "lock/1", title: "Lock and unlock, 1 caller", shared: rate(loadLocks, 1, members), headline: true},
 	{name: "lock/64", title: "Lock and unlock, 64 callers", shared: rate(loadLocks, 64, members), headline: true},
 	{name: "lock/async-1", title: "Lock and unlock, 1 caller, `AsyncUnlock`", shared: rate(loadAsyncLocks, 1, members), headline: true, peersAs: "lock/1"},
-	{name: "lock/async-64", title: "Lock and unlock, 64 callers, `AsyncUnlock`", shared: rate(loadAsyncLocks, 64, members), headline: true, peersAs: "lock/64"},
+	{name: "lock/async-64", title: "Lock and unlock, 64 callers, `AsyncUnlock`", shared: rate(loadAsyncLocks, 64, members), peersAs: "lock/64"},
 	{name: "handover", title: "Handover of one lock among 32 waiters", shared: handover},
 	{name: "write/1", title: "Write, 1 caller", shared: rate(loadWrites, 1, members)},
 	{name: "write/64", title: "Write, 64 callers", shared: rate(loadWrites, 64, members), headline: true},
@@ -42,30 +59,30 @@ var rows = []row{
 	{name: "read/256", title: "Linearizable read, 256 callers", shared: rate(loadReads, 256, members), extra: true},
 	{name: "read-leader/64", title: "Linearizable read, 64 callers at the leader", shared: rate(loadReads, 64, 1)},
 	{name: "watch", title: "Write until a remote watcher sees it", shared: watchLatency},
-	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", alone: overGRPC(loadLocks, 64)},
-	{name: "api/write", title: "Write over gRPC, 64 callers", alone: overGRPC(loadWrites, 64)},
+	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", setUp: remoteCallers, alone: overGRPC(loadLocks, 64)},
+	{name: "api/write", title: "Write over gRPC, 64 callers", setUp: remoteCallers, alone: overGRPC(loadWrites, 64)},
 	{name: "failover", title: "Leader killed until the next write", alone: failover, headline: true},
 	{name: "takeover/10s", title: "Holder killed until the next has its lock, TTL of 10 s", alone: takeover(10 * time.Second), once: true},
 	{name: "takeover/3s", title: "The same with a TTL of 3 s", alone: takeover(3 * time.Second), once: true},
 	{name: "pause", title: "Longest lock call while a million keys are written and snapshotted", alone: besideKeys, once: true},
-	{name: "durable", title: "Durable tasks, 64 callers", alone: durableTasks, headline: true},
-	{name: "tasks", title: "Durable tasks", suite: taskSuite, once: true},
-	{name: "outbox", title: "Tasks in SQL transactions", suite: outboxSuite, once: true},
-	{name: "sagas", title: "Sagas of three steps", suite: sagaSuite, once: true},
-	{name: "two-phase", title: "Two-phase commit", suite: twoPhaseSuite, once: true},
-	{name: "byzantine", title: "Byzantine writes", suite: byzantineSuite, once: true},
-	{name: "shards", title: "Shards", suite: shardSuite, once: true},
-	{name: "floor", title: "Writes beside their least possible cost", suite: floorSuite, extra: true},
-	{name: "retained", title: "A retained lock", alone: retainedLock, own: true},
-	{name: "queues", title: "Durable tasks over 1,000 queues", alone: manyQueues, own: true},
+	{name: "durable", title: "Durable tasks, 64 callers", setUp: threeProcesses + ", 64 workers each", alone: durableTasks, headline: true},
+	{name: "tasks", title: "Durable tasks", setUp: oneProcess + ", 64 workers each", suite: taskSuite, once: true},
+	{name: "outbox", title: "Tasks in SQL transactions", setUp: oneProcess, suite: outboxSuite, once: true},
+	{name: "sagas", title: "Sagas of three steps", setUp: oneProcess, suite: sagaSuite, once: true},
+	{name: "two-phase", title: "Two-phase commit", setUp: oneProcess, suite: twoPhaseSuite, once: true},
+	{name: "byzantine", title: "Byzantine writes", setUp: "4 replicas in 1 process", suite: byzantineSuite, once: true},
+	{name: "shards", title: "Shards", setUp: "20 nodes in 1 process", suite: shardSuite, once: true},
+	{name: "floor", title: "Writes beside their least possible cost", setUp: allInOne, suite: floorSuite, extra: true},
+	{name: "retained", title: "A retained lock", setUp: oneProcess, alone: retainedLock, own: true},
+	{name: "queues", title: "Durable tasks over 1,000 queues", setUp: threeProcesses + ", each with 2 workers per queue", alone: manyQueues, own: true},
 	{name: "backlog", title: "Longest lock call beside a million tasks", alone: besideTasks, own: true, once: true},
-	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, extra: true},
-	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true, once: true},
-	{name: "volatile", title: "An empty volatile task", alone: volatileTasks, own: true},
-	{name: "cluster/100", title: "100 nodes that start together and then idle", alone: idleCluster(100), own: true, once: true, extra: true},
-	{name: "cluster/300", title: "300 nodes that start together", alone: largeCluster(300), own: true, once: true},
-	{name: "keys", title: "A million keys", suite: millionKeysSuite, own: true, once: true},
-	{name: "purge", title: "A directory after 300 MiB of tasks are purged", suite: purgeSuite, own: true, once: true},
+	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", setUp: allInOne, alone: manyWatchers, own: true, extra: true},
+	{name: "nodes", title: "Writes from 100 nodes", setUp: allInOne, alone: manyWriters, own: true, once: true},
+	{name: "volatile", title: "An empty volatile task", setUp: "1 node", alone: volatileTasks, own: true},
+	{name: "cluster/100", title: "100 nodes that start together and then idle", setUp: votersApart, alone: idleCluster(100), own: true, once: true, extra: true},
+	{name: "cluster/300", title: "300 nodes that start together", setUp: votersApart, alone: largeCluster(300), own: true, once: true},
+	{name: "keys", title: "A million keys", setUp: oneProcess, suite: millionKeysSuite, own: true, once: true},
+	{name: "purge", title: "A directory after 300 MiB of tasks are purged", setUp: oneProcess, suite: purgeSuite, own: true, once: true},
 	{name: "memory/keys", title: "100 keys are overwritten, 50,000 times in all", alone: peakMemory(layout{}, overwriteKeys), memory: true, extra: true},
 	{name: "memory/backup", title: "A backlog of 200 MB is backed up, `GOMEMLIMIT=300MiB`", alone: peakMemory(layout{GoMemLimit: "300MiB", Backups: true}, backUpBacklog), memory: true, extra: true},
 	{name: "memory/drain", title: "A backlog of 336 MB drains, `GOMEMLIMIT=410MiB`", alone: peakMemory(layout{GoMemLimit: "410MiB"}, drainBacklog), memory: true, extra: true},

@@ -16,44 +16,81 @@ const (
 	times     = "×"
 )
 
-// peerTable has a column for each system that has a result in one of the rows.
-func (rec *record) peerTable(rows []row, systems []peer) string {
+const setUpColumn = "clatter's set-up"
+
+// compared returns the rows that have a column for each system and a result, and the systems that have a result in one of them.
+func (rec *record) compared(rows []row, systems []peer) ([]row, []peer) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
 		return r.own || r.memory || r.suite != nil || len(rec.series(r.name, ours, "").rounds) == 0
 	})
-	header, lines := []string{"Workload"}, make([][]string, len(rows))
-	for i, r := range rows {
-		lines[i] = []string{r.title}
-	}
-	for _, s := range systems {
-		if !slices.ContainsFunc(rows, func(r row) bool { return rec.cell(r, s.name) != "" }) {
-			continue
-		}
-		header = append(header, strings.TrimSpace(peerTitle(s.name)+" "+rec.Versions[s.name]))
-		for i, r := range rows {
-			lines[i] = append(lines[i], rec.cell(r, s.name))
-		}
-	}
-	return markdown(header, lines)
+	systems = slices.DeleteFunc(slices.Clone(systems), func(s peer) bool {
+		return !slices.ContainsFunc(rows, func(r row) bool { return len(rec.seriesIn(r, s.name, "").rounds) > 0 })
+	})
+	return rows, systems
 }
 
-// cell has clatter's figure or a peer's ratio, and each rate that has a p99 beside that.
+// seriesIn returns a system's results in a row, which a peer may have measured in row.peersAs.
+func (rec *record) seriesIn(r row, system, part string) series {
+	if system != ours && r.peersAs != "" && len(rec.series(r.name, system, "").rounds) == 0 {
+		return rec.series(r.peersAs, system, part)
+	}
+	return rec.series(r.name, system, part)
+}
+
+// columns returns the name and version of each system.
+func (rec *record) columns(systems []peer) (titles []string) {
+	for _, s := range systems {
+		titles = append(titles, strings.TrimSpace(peerTitle(s.name)+" "+rec.Versions[s.name]))
+	}
+	return titles
+}
+
+// headlineTable has only the medians, with the best of each row in bold. It has no ratios, because those
+// are taken within each round, and so can differ from the quotient of two medians.
+func (rec *record) headlineTable(rows []row, systems []peer) string {
+	rows, systems = rec.compared(rows, systems)
+	var lines [][]string
+	for _, r := range rows {
+		line := []string{r.title}
+		for _, s := range systems {
+			figure := rec.seriesIn(r, s.name, "")
+			beaten := slices.ContainsFunc(systems, func(other peer) bool { return rec.seriesIn(r, other.name, "").beats(figure) })
+			cell := figure.String()
+			if cell != "" && !beaten {
+				cell = "**" + cell + "**"
+			}
+			line = append(line, cell)
+		}
+		lines = append(lines, line)
+	}
+	return markdown(append([]string{"Workload"}, rec.columns(systems)...), lines)
+}
+
+// peerTable has a column for each system that has a result in one of the rows.
+func (rec *record) peerTable(rows []row, systems []peer) string {
+	rows, systems = rec.compared(rows, systems)
+	var lines [][]string
+	for _, r := range rows {
+		line := r.heading("")
+		for _, s := range systems {
+			line = append(line, rec.cell(r, s.name))
+		}
+		lines = append(lines, line)
+	}
+	return markdown(append([]string{"Workload", setUpColumn}, rec.columns(systems)...), lines)
+}
+
+// cell has a system's figure and any p99, and for a peer how many times as fast clatter is.
 func (rec *record) cell(r row, system string) string {
-	name := r.name
-	if system != ours && r.peersAs != "" && len(rec.series(name, system, "").rounds) == 0 {
-		name = r.peersAs
+	figure := rec.seriesIn(r, system, "")
+	text := figure.String()
+	if p99 := rec.seriesIn(r, system, p99Part).String(); p99 != "" {
+		text += ", p99 " + p99
 	}
-	figure, p99 := rec.series(name, system, ""), rec.series(name, system, p99Part).String()
-	ratio := rec.series(r.name, ours, "").speedup(figure).String()
-	switch {
-	case system == ours && p99 == "":
-		return figure.String()
-	case system == ours:
-		return figure.String() + ", p99 " + p99
-	case p99 == "" || ratio == "":
-		return ratio
+	if ratio := rec.series(r.name, ours, "").speedup(figure).String(); system != ours && ratio != "" {
+		text += "<br>" + ours + " " + ratio
 	}
-	return figure.String() + ", p99 " + p99 + "<br>" + ratio
+	return text
 }
 
 // suiteTable has a line for each part of the suites that have peers.
@@ -69,13 +106,13 @@ func (rec *record) suiteTable(rows []row) string {
 			var ratios []string
 			for _, s := range systems {
 				if ratio := base.speedup(rec.series(r.name, s, part)).String(); s != ours && ratio != "" {
-					ratios = append(ratios, s+" "+ratio)
+					ratios = append(ratios, ratio+" as fast as "+s)
 				}
 			}
-			lines = append(lines, []string{strings.TrimSuffix(r.title+", "+part, ", "), base.String(), strings.Join(ratios, "; ")})
+			lines = append(lines, append(r.heading(part), base.String(), strings.Join(ratios, "; ")))
 		}
 	}
-	return markdown([]string{"Workload", ours, "Against"}, lines)
+	return markdown([]string{"Workload", setUpColumn, ours, "Ratio"}, lines)
 }
 
 // ownTable has a line for each row without peers.
@@ -86,10 +123,10 @@ func (rec *record) ownTable(rows []row) string {
 			for i, part := range parts {
 				parts[i] = strings.TrimPrefix(part+": "+rec.series(r.name, ours, part).String(), ": ")
 			}
-			lines = append(lines, []string{r.title, strings.Join(parts, "; ")})
+			lines = append(lines, append(r.heading(""), strings.Join(parts, "; ")))
 		}
 	}
-	return markdown([]string{"Workload", "Result"}, lines)
+	return markdown([]string{"Workload", "Set-up", "Result"}, lines)
 }
 
 // memoryTable has the peaks of clatter and asynq's Redis, each with its range over the rounds.
@@ -131,6 +168,19 @@ func markdown(header []string, lines [][]string) string {
 func (s series) spread() (least, middle, most float64) {
 	values := slices.Sorted(maps.Values(s.rounds))
 	return values[0], median(values), values[len(values)-1]
+}
+
+// beats reports whether both have results, and s has the higher median rate or the shorter median time.
+func (s series) beats(other series) bool {
+	if len(s.rounds) == 0 || len(other.rounds) == 0 {
+		return false
+	}
+	_, mine, _ := s.spread()
+	_, theirs, _ := other.spread()
+	if s.unit == perSecond {
+		return mine > theirs
+	}
+	return mine < theirs
 }
 
 // String returns the median, and for a ratio also the range over the rounds.
