@@ -89,12 +89,13 @@ print(locked("held"), locked("again"), taken("held"))`)
 }
 
 func TestSIGTERMStillEndsAProgramThatDoesMoreThanWork(t *testing.T) {
+	const idle = "\nwhile True: time.sleep(0.1)" // Python handles a signal that arrives just before a sleep only after it
 	inEachLanguage(t, func(t *testing.T, l language) {
 		a := startAgent(t)
 		for _, code := range map[string][]string{
 			"py": {
-				`print("up"); time.sleep(3600)`,
-				`client.submit("q", 1); threading.Thread(target=client.work, args=("q", lambda _: print("up"))).start(); time.sleep(3600)`,
+				`print("up")` + idle,
+				`client.submit("q", 1); threading.Thread(target=client.work, args=("q", lambda _: print("up"))).start()` + idle,
 			},
 			"js": {`setInterval(() => {}, 1000); await client.submit('q', 1); await client.work('q', () => console.log('up'));`},
 		}[l.name] {

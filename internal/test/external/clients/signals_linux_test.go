@@ -92,6 +92,24 @@ client.submit("q", 1); client.work("q", handle)`)
 	}
 }
 
+// A signal that another thread receives interrupts no system call of the main thread. Neither does one
+// that arrives just before the call, which a test cannot arrange.
+func TestPythonHandlesASignalThatDidNotInterruptTheClientsWait(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t)
+	for name, wait := range map[string]string{
+		"lock":  `with client.lock("taken"), client.lock("taken"): pass`,
+		"task":  `client.call("WaitTask", queue="q", id=client.submit("q", 1), waitMs=3_600_000)`,
+		"sleep": `with client.lock("free") as hold: hold.sleep(3600)`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, _ := languages[0].script(t, a, "threading.Timer(2, signal.raise_signal, [signal.SIGTERM]).start()\n"+wait)
+			require.ErrorContains(t, p.Wait(), "terminated")
+		})
+	}
+}
+
 func TestSIGTERMDrainsAndEndsProcess1(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		printPID := map[string]string{"py": "print(os.getpid())", "js": "console.log(String(process.pid));"}
