@@ -70,6 +70,11 @@ readme_tests() {
 	$command "$@"
 }
 
+# sqlite_tests [FLAG]... runs the packages whose tests need SQLite, which the main module does not require.
+sqlite_tests() {
+	.ci/with-sqlite go test -tags sqlite -vet=off -count=1 -timeout 2h "$@" ./workqueue/outbox ./internal/test/external/{databases/sqlite,matrix}
+}
+
 tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
 
 # These packages are single-threaded, or do their work in other processes.

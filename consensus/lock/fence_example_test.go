@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 
-	_ "github.com/ncruces/go-sqlite3/driver"
-
 	"github.com/clatter-go/clatter/consensus/lock"
 )
 
@@ -17,14 +15,18 @@ import (
 // and wakes up late changes nothing.
 func ExampleNewSQLFence() {
 	ctx := context.Background()
-	db, err := sql.Open("sqlite3", ":memory:")
+	db, err := sql.Open("sqlite3", ":memory:") // import a driver, such as github.com/ncruces/go-sqlite3/driver
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer db.Close()
 	db.SetMaxOpenConns(1) // each connection would have a memory of its own
 
-	if _, err := db.ExecContext(ctx, schema); err != nil { // see the doc of NewSQLFence
+	const schema = `
+		CREATE TABLE fences (name VARCHAR(768) NOT NULL PRIMARY KEY, token BIGINT NOT NULL, uses BIGINT NOT NULL);
+		CREATE TABLE stock (article VARCHAR(64) NOT NULL PRIMARY KEY, left_over BIGINT NOT NULL);
+		INSERT INTO stock VALUES ('mugs', 10);`
+	if _, err := db.ExecContext(ctx, schema); err != nil {
 		log.Fatal(err)
 	}
 
@@ -46,7 +48,7 @@ func ExampleNewSQLFence() {
 	fmt.Println(sell(7))
 	var left int
 	fmt.Println(db.QueryRowContext(ctx, "SELECT left_over FROM stock").Scan(&left), left, "of 10 are left")
-	// Output:
+	// It prints:
 	// <nil> <nil> <nil>
 	// fence "stock": token 7 after 8: the fencing token is stale: a later holder was admitted
 	// <nil> 7 of 10 are left

@@ -1,6 +1,6 @@
-//go:build promtool
+//go:build promtool && sqlite
 
-// These tests need promtool on the PATH; .ci/run monitoring provides it.
+// These tests need promtool on the PATH and a driver for SQLite; .ci/run monitoring provides both.
 
 package nodetest_test
 

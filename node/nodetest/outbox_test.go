@@ -1,3 +1,5 @@
+//go:build sqlite
+
 package nodetest_test
 
 import (
@@ -7,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	_ "github.com/ncruces/go-sqlite3/driver"
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/sqlitetest"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -19,10 +21,7 @@ import (
 
 // outboxWithARow opens an outbox with one row, which a relay would park.
 func outboxWithARow(t *testing.T, n *node.Node) (*outbox.Outbox, *sql.DB) {
-	db, err := sql.Open("sqlite3", ":memory:")
-	require.NoError(t, err)
-	db.SetMaxOpenConns(1)
-	t.Cleanup(func() { require.NoError(t, db.Close()) })
+	db := sqlitetest.Open(t)
 	box, err := outbox.Open(t.Context(), n, db, "shop", outbox.Config{Poll: time.Second})
 	require.NoError(t, err)
 	t.Cleanup(box.Close)

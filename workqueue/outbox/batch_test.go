@@ -1,26 +1,24 @@
+//go:build sqlite
+
 package outbox
 
 import (
-	"database/sql"
 	"fmt"
 	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/ncruces/go-sqlite3/vfs/memdb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/sqlitetest"
 )
 
 // withTable calls fn with a table, and a function that runs a statement on it.
 func withTable(t *testing.T, fn func(t *testing.T, box *table, exec func(string, ...any))) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		db, err := sql.Open("sqlite3", memdb.TestDB(t))
-		require.NoError(t, err)
-		db.SetMaxOpenConns(1)
-		t.Cleanup(func() { require.NoError(t, db.Close()) })
-		box, err := openTable(t.Context(), db, "main.box", "shop", slog.New(slog.DiscardHandler))
+		box, err := openTable(t.Context(), sqlitetest.Open(t), "main.box", "shop", slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
 		require.Contains(t, box.hints.byQueue, "box_2")
 		fn(t, box, func(text string, args ...any) {

@@ -7,8 +7,6 @@ import (
 	"log"
 	"time"
 
-	_ "github.com/ncruces/go-sqlite3/driver"
-
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
@@ -16,7 +14,7 @@ import (
 
 // A task is submitted if and only if the SQL transaction commits.
 func Example() {
-	db, err := sql.Open("sqlite3", ":memory:")
+	db, err := sql.Open("sqlite3", ":memory:") // import a driver, such as github.com/ncruces/go-sqlite3/driver
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -59,5 +57,5 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	// Output: welcome, ada@example.com
+	// It prints: welcome, ada@example.com
 }

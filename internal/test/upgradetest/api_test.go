@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/exports"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 const module = "github.com/clatter-go/clatter"
@@ -102,8 +103,9 @@ func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 				write(file, text)
 			}
 		}
-		// One example uses a constant of the test beside it.
-		write("consensus/lock/schema_test.go", append([]byte("package lock_test\n"), fenceSchema.Find(readFile(t, filepath.Join(r.dir, "consensus/lock/fence_sql_test.go")))...))
+		if r.level < version.Sixth { // one example uses a constant of the test beside it
+			write("consensus/lock/schema_test.go", append([]byte("package lock_test\n"), fenceSchema.Find(readFile(t, filepath.Join(r.dir, "consensus/lock/fence_sql_test.go")))...))
+		}
 		write("go.mod", readFile(t, filepath.Join(r.dir, "go.mod")))
 		write("go.sum", append(readFile(t, filepath.Join(r.dir, "go.sum")), readFile(t, filepath.Join(checkout.dir, "go.sum"))...))
 		run(t, "go", "-C", user, "mod", "edit", "-module", "user", "-require", module+"@v0.0.0", "-replace", module+"="+checkout.dir)

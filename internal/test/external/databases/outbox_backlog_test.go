@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -23,32 +23,32 @@ func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 		db.SetMaxOpenConns(1) // the counters are those of a session
 		return outboxNode(t), db
 	}
-	sqlsuite.CheckCost(t, m)
+	outboxsuite.CheckCost(t, m)
 }
 
 // The pages show a scan that an index filters by itself, which counts no rows.
-var meteredPostgreSQL = sqlsuite.Metered{
+var meteredPostgreSQL = outboxsuite.Metered{
 	Freeze:  []string{"ALTER TABLE %s SET (vacuum_truncate = off)"},
 	Analyze: []string{"VACUUM ANALYZE %s"},
-	Meters: []sqlsuite.Meter{
+	Meters: []outboxsuite.Meter{
 		{Unit: "rows", Limit: 10, Total: pgCounter(`SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)
 			FROM pg_stat_user_tables t`)},
 		{Unit: "pages", Limit: 40, Total: pgCounter("SELECT heap_blks_read + heap_blks_hit + idx_blks_read + idx_blks_hit FROM pg_statio_user_tables")},
 	},
 }
 
-func pgCounter(query string) func(*sqlsuite.Rig) int64 {
-	return func(r *sqlsuite.Rig) (n int64) {
+func pgCounter(query string) func(*outboxsuite.Rig) int64 {
+	return func(r *outboxsuite.Rig) (n int64) {
 		r.Exec("SELECT pg_stat_force_next_flush()")
 		require.NoError(r.T, r.DB.QueryRow(query+" WHERE relname = $1", r.Config.Table).Scan(&n))
 		return n
 	}
 }
 
-var meteredMariaDB = sqlsuite.Metered{
+var meteredMariaDB = outboxsuite.Metered{
 	Freeze:  []string{"ALTER TABLE %s STATS_AUTO_RECALC = 0"},
 	Analyze: []string{"ANALYZE TABLE %s PERSISTENT FOR ALL"},
-	Meters: []sqlsuite.Meter{{Unit: "rows", Limit: 10, Total: func(r *sqlsuite.Rig) (n int64) {
+	Meters: []outboxsuite.Meter{{Unit: "rows", Limit: 10, Total: func(r *outboxsuite.Rig) (n int64) {
 		// Rows_read lacks the entries that a condition on the index rejects.
 		require.NoError(r.T, r.DB.QueryRow(`SELECT SUM(IF(variable_name = 'HANDLER_ICP_MATCH', -1, 1) * variable_value) DIV 1
 			FROM information_schema.session_status WHERE variable_name IN ('ROWS_READ', 'HANDLER_ICP_ATTEMPTS', 'HANDLER_ICP_MATCH')`).Scan(&n))

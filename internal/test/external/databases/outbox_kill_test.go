@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/internal/test/kit/proc"
 	"github.com/clatter-go/clatter/workqueue/outbox"
 )
@@ -30,7 +30,7 @@ type outboxJob struct {
 }
 
 func (j outboxJob) run(t *testing.T) {
-	r := sqlsuite.New(t, outboxNode(t, j.Join), j.Source.open(t), j.Config)
+	r := outboxsuite.New(t, outboxNode(t, j.Join), j.Source.open(t), j.Config)
 	fmt.Println("ready")
 	_, _ = fmt.Scanln()
 	r.Relay()
@@ -64,7 +64,7 @@ func TestOutboxWithKilledRelaysAndDatabaseRestarts(t *testing.T) {
 	}
 	t.Parallel()
 	source, disrupt := outboxDisruptable(t)
-	r := sqlsuite.New(t, outboxNode(t), source.open(t), outbox.Config{Poll: 5 * time.Millisecond})
+	r := outboxsuite.New(t, outboxNode(t), source.open(t), outbox.Config{Poll: 5 * time.Millisecond})
 	r.Exec("CREATE TABLE %s_orders (name VARCHAR(20))")
 	job = outboxJob{source, r.Config, r.Node.Addr()}
 	tasks := func() int {
@@ -99,7 +99,7 @@ func TestOutboxWithKilledRelaysAndDatabaseRestarts(t *testing.T) {
 	stop()
 	writers.Wait()
 
-	r = sqlsuite.New(t, r.Node, source.open(t), r.Config) // without broken connections
+	r = outboxsuite.New(t, r.Node, source.open(t), r.Config) // without broken connections
 	r.Flush()
 	rows, err := r.DB.Query("SELECT name FROM " + r.Config.Table + "_orders")
 	require.NoError(t, err)
@@ -129,7 +129,7 @@ func outboxDisruptable(t *testing.T) (outboxSource, func()) {
 }
 
 // outboxOrder writes an order with its task. Orders overtake each other, and a fifth is rolled back.
-func outboxOrder(r *sqlsuite.Rig) error {
+func outboxOrder(r *outboxsuite.Rig) error {
 	tx, err := r.DB.Begin()
 	if err != nil {
 		return err
@@ -149,14 +149,14 @@ func outboxOrder(r *sqlsuite.Rig) error {
 func TestOutboxThroughAFailoverToASynchronousStandby(t *testing.T) {
 	t.Parallel()
 	pair := newPGPair(t)
-	r := sqlsuite.New(t, outboxNode(t), pair.open(t, "pgx"), outbox.Config{})
+	r := outboxsuite.New(t, outboxNode(t), pair.open(t, "pgx"), outbox.Config{})
 	r.Commit(r.Mail, "before")
 	pair.cutReplication(t)
 	r.Relay()
 	r.Await("the row is a task", func() bool { return len(r.Tasks(r.Mail)) == 1 })
 	pair.failOver(t) // the standby still has the row
 
-	r = sqlsuite.New(t, r.Node, pair.open(t, "pgx"), r.Config)
+	r = outboxsuite.New(t, r.Node, pair.open(t, "pgx"), r.Config)
 	r.Commit(r.Mail, "after")
 	r.Expect("before", "after")
 }

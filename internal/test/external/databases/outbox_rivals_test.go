@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
@@ -24,7 +24,7 @@ func TestOutboxRelaysDoNotFailEachOtherUnderASerializableDefault(t *testing.T) {
 	t.Parallel()
 	d := pgApp(t, "CLATTER_SQL")
 	source := outboxSource{"pgx", d.dsn("pgx", "app") + " default_transaction_isolation=serializable"}
-	r := sqlsuite.New(t, outboxNode(t), source.open(t), outbox.Config{})
+	r := outboxsuite.New(t, outboxNode(t), source.open(t), outbox.Config{})
 	r.Commit(r.Mail, "once")
 	rival, err := r.DB.Begin()
 	require.NoError(t, err)
@@ -48,7 +48,7 @@ func TestOutboxStoresTheCauseOfAParkingInAnyEncoding(t *testing.T) {
 	d, name := pgApp(t, "CLATTER_SQL"), pgName()
 	exec(t, d.admin(t), "CREATE DATABASE "+name+" OWNER app ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0")
 	d.name = name
-	r := sqlsuite.New(t, outboxNode(t), d.open(t, "pgx"), outbox.Config{})
+	r := outboxsuite.New(t, outboxNode(t), d.open(t, "pgx"), outbox.Config{})
 	orders, err := saga.Open(r.Node, "orders", saga.Config{}, saga.Step[int]{Name: "wait", Delay: time.Hour})
 	require.NoError(t, err)
 	for state := range 2 {
@@ -74,7 +74,7 @@ func TestOutboxBesideARelayOfAnEarlierRelease(t *testing.T) {
 			t.Cleanup(func() { assert.NoError(t, n.Close()) })
 			cfg := outbox.Config{Table: pgName(), Keep: time.Hour, Poll: 5 * time.Millisecond}
 			startOld, killOld := outboxJob{source, cfg, n.Addr()}.startIn(t, *outboxPrevious)
-			r := sqlsuite.New(t, n, source.open(t), cfg)
+			r := outboxsuite.New(t, n, source.open(t), cfg)
 			for range 2 {
 				r.Commit(r.Queue("full", workqueue.Config{MaxReady: 1}), "")
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue/outbox"
 )
@@ -69,7 +69,7 @@ func outboxNode(t *testing.T, join ...string) *node.Node {
 
 func TestOutbox(t *testing.T) {
 	t.Parallel()
-	cases := maps.Clone(sqlsuite.Cases)
+	cases := maps.Clone(outboxsuite.Cases)
 	cases["rows commit out of order"] = outboxOutOfOrder
 	cases["nodes create the table together"] = outboxFirstUse
 	for via, source := range outboxSources(t) {
@@ -77,17 +77,17 @@ func TestOutbox(t *testing.T) {
 			t.Parallel()
 			db := source.open(t)
 			for name, test := range cases {
-				t.Run(name, func(t *testing.T) { test(sqlsuite.New(t, outboxNode(t), db, outbox.Config{})) })
+				t.Run(name, func(t *testing.T) { test(outboxsuite.New(t, outboxNode(t), db, outbox.Config{})) })
 			}
 		})
 	}
 }
 
 // Open transactions before and after a batch must neither show in it nor delay it.
-func outboxOutOfOrder(r *sqlsuite.Rig) {
+func outboxOutOfOrder(r *outboxsuite.Rig) {
 	var want []string
 	for _, keep := range []time.Duration{0, time.Hour} {
-		r := sqlsuite.New(r.T, r.Node, r.DB, outbox.Config{Keep: keep})
+		r := outboxsuite.New(r.T, r.Node, r.DB, outbox.Config{Keep: keep})
 		slow := r.Begin(r.Mail, "slow")
 		for range 20 {
 			r.Commit(r.Mail, "fast")
@@ -103,7 +103,7 @@ func outboxOutOfOrder(r *sqlsuite.Rig) {
 	}
 }
 
-func outboxFirstUse(r *sqlsuite.Rig) {
+func outboxFirstUse(r *outboxsuite.Rig) {
 	cfg := outbox.Config{Table: pgName()}
 	var all sync.WaitGroup
 	for range 4 {
@@ -129,7 +129,7 @@ func TestOutboxWithPgxTransactionsAndATableFromAMigration(t *testing.T) {
 	create, err := outbox.Schema(outbox.PostgreSQL, cfg.Table)
 	require.NoError(t, err)
 	exec(t, admin, create+"; GRANT SELECT, INSERT, UPDATE, DELETE ON "+cfg.Table+" TO app")
-	r := sqlsuite.New(t, n, db, cfg)
+	r := outboxsuite.New(t, n, db, cfg)
 	r.Relay()
 	tx, err := pool.Begin(ctx)
 	require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/clatter-go/clatter/internal/test/kit/saga/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/sagasuite"
 )
 
 func TestSQLOnceSettlesEveryOrderingOfDoAndUndo(t *testing.T) {
@@ -31,7 +31,7 @@ func TestSQLOnceSettlesEveryOrderingOfDoAndUndo(t *testing.T) {
 	db.SetMaxIdleConns(4)
 	for _, level := range []sql.IsolationLevel{sql.LevelReadUncommitted, sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable} {
 		t.Run(level.String(), func(t *testing.T) {
-			sqlsuite.Run(t, sqlsuite.Database{DB: db, Isolation: level, Retryable: func(err error) bool {
+			sagasuite.Run(t, sagasuite.Database{DB: db, Isolation: level, Retryable: func(err error) bool {
 				if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 					return e.Code == "40001" && level >= sql.LevelRepeatableRead
 				}

@@ -2,5 +2,5 @@
 
 package main
 
-// In the main module only tests may import SQLite, so they add this file to the agent when they compile it.
+// The main module does not require SQLite, so the tests add this file to the agent when they compile it.
 import _ "github.com/ncruces/go-sqlite3/driver"

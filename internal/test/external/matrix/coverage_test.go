@@ -73,7 +73,7 @@ func TestEveryHardLimitHasAColumnOrAReason(t *testing.T) {
 
 // publicPackages returns the directories that users can import, including those of nested modules.
 func publicPackages(t *testing.T) (dirs []string) {
-	const root = "../../.."
+	const root = "../../../.."
 	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || path == "." {
 			return err

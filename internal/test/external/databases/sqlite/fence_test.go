@@ -1,4 +1,4 @@
-package lock_test
+package sqlite
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/fencetest"
 )
 
 // schema is the table as the doc of NewSQLFence gives it, and one that is protected.
@@ -51,6 +52,10 @@ func left(t *testing.T, q interface {
 func take(t *testing.T, tx *sql.Tx, n int) {
 	_, err := tx.ExecContext(t.Context(), "UPDATE stock SET left_over = left_over - ?", n)
 	require.NoError(t, err)
+}
+
+func TestEveryFenceRefusesWhoWasOvertaken(t *testing.T) {
+	t.Run("sql", func(t *testing.T) { fencetest.RefusesStale(t, lock.NewSQLFence(begin(t, database(t)), "fences")) })
 }
 
 func TestATransactionRemembersItsTokenOnlyIfItCommits(t *testing.T) {

@@ -1,4 +1,4 @@
-package outbox_test
+package sqlite
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/observe"
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -21,7 +21,7 @@ import (
 
 // optionNames returns the exported functions of package workqueue that return a TaskOption.
 func optionNames(t *testing.T) (names []string) {
-	files, err := filepath.Glob("../*.go")
+	files, err := filepath.Glob("../../../../../workqueue/*.go")
 	require.NoError(t, err)
 	declaration := regexp.MustCompile(`\nfunc ([A-Z]\w*).*\) TaskOption \{`)
 	for _, file := range files {
@@ -93,7 +93,7 @@ func TestEveryOptionIsStoredAndActsAsInADirectSubmit(t *testing.T) {
 }
 
 // describe lists the tasks of a queue, without what differs between any two submits.
-func describe(r *sqlsuite.Rig, queue string) (all []workqueue.TaskInfo) {
+func describe(r *outboxsuite.Rig, queue string) (all []workqueue.TaskInfo) {
 	for info, err := range r.Queue(queue, workqueue.Config{}).List(r.T.Context(), workqueue.Filter{}) {
 		require.NoError(r.T, err)
 		info.ID, info.Queue, info.Submitted, info.Finished = "", "", time.Time{}, time.Time{}
@@ -133,7 +133,7 @@ func TestEachTaskKeepsItsTraceContext(t *testing.T) {
 				},
 			}}
 		}))
-		r := sqlsuite.New(t, c.Node(0), sqlite(t), outbox.Config{})
+		r := outboxsuite.New(t, c.Node(0), inMemory(t), outbox.Config{})
 		for range tasks {
 			r.Commit(r.Mail, "")
 		}

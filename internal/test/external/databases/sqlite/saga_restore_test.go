@@ -1,27 +1,58 @@
-package saga_test
+package sqlite
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
+var errDown = errors.New("service down")
+
+func withNode(t *testing.T, fn func(*testing.T, *node.Node)) {
+	synctest.Test(t, func(t *testing.T) { fn(t, nodetest.Single(t)) })
+}
+
+// handle runs one worker until the test ends.
+func handle(t *testing.T, s *saga.Saga[string]) {
+	done := make(chan error)
+	go func() { done <- s.Handle(t.Context(), workqueue.Workers{N: 1}) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+}
+
+func wait(t *testing.T, s *saga.Saga[string], id string) saga.Run[string] {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	run, err := s.Wait(ctx, id)
+	require.NoError(t, err)
+	return run
+}
+
+func execute(t *testing.T, s *saga.Saga[string], id, state string) saga.Run[string] {
+	t.Helper()
+	require.NoError(t, s.Start(t.Context(), id, state))
+	return wait(t, s, id)
+}
+
 func TestARunThatWasUndoneDoesNotShipAfterARestoreOrUnderTheSameID(t *testing.T) {
 	for _, declined := range []string{"charge", "ship"} {
-		inBubble(t, func(t *testing.T, n *node.Node) {
-			db := sqlite(t)
+		withNode(t, func(t *testing.T, n *node.Node) {
+			db := onDisk(t)
 			_, err := db.Exec("CREATE TABLE calls (name VARCHAR(768) NOT NULL PRIMARY KEY, dos BIGINT NOT NULL, undos BIGINT NOT NULL)")
 			require.NoError(t, err)
 			var backup bytes.Buffer
 			call := func(ctx context.Context, c saga.Call, _ *string) error {
-				if c.Key == saga.CallKey("orders", "o1", declined) && backup.Len() == 0 {
+				if c.Key == "orders/o1/"+declined && backup.Len() == 0 {
 					return saga.Fail(errors.Join(errDown, n.Admin().Snapshot(ctx, &backup)))
 				}
 				tx, err := db.BeginTx(ctx, nil)
@@ -36,7 +67,7 @@ func TestARunThatWasUndoneDoesNotShipAfterARestoreOrUnderTheSameID(t *testing.T)
 			s, err := saga.Open(n, "orders", saga.Config{Retain: time.Second},
 				saga.Step[string]{Name: "charge", Do: call, Undo: call}, saga.Step[string]{Name: "ship", Do: call, Final: true})
 			require.NoError(t, err)
-			handle(t, s, 1)
+			handle(t, s)
 			require.Equal(t, errDown.Error(), execute(t, s, "o1", "").Err)
 			require.Equal(t, saga.Done, execute(t, s, "o2", "").Status)
 			require.NoError(t, n.Admin().Restore(t.Context(), bytes.NewReader(backup.Bytes())))
@@ -49,8 +80,8 @@ func TestARunThatWasUndoneDoesNotShipAfterARestoreOrUnderTheSameID(t *testing.T)
 
 func TestARunThatHasShippedIsNotRefundedAfterARestoreOrUnderTheSameID(t *testing.T) {
 	for _, final := range []bool{true, false} {
-		inBubble(t, func(t *testing.T, n *node.Node) {
-			db := sqlite(t)
+		withNode(t, func(t *testing.T, n *node.Node) {
+			db := onDisk(t)
 			_, err := db.Exec("CREATE TABLE calls (name VARCHAR(768) NOT NULL PRIMARY KEY, dos BIGINT NOT NULL, undos BIGINT NOT NULL)")
 			require.NoError(t, err)
 			call := func(ctx context.Context, c saga.Call, _ *string) error {
@@ -80,7 +111,7 @@ func TestARunThatHasShippedIsNotRefundedAfterARestoreOrUnderTheSameID(t *testing
 			require.NoError(t, s.Start(t.Context(), "restored", ""))
 			var backup bytes.Buffer
 			require.NoError(t, n.Admin().Snapshot(t.Context(), &backup))
-			handle(t, s, 1)
+			handle(t, s)
 			require.Equal(t, saga.Done, approved("restored", ""))
 			require.Equal(t, saga.Done, approved("repeated", ""))
 			require.Equal(t, saga.Undone, approved("own failure", "fail"))

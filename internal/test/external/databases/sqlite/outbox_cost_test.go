@@ -1,4 +1,4 @@
-package outbox_test
+package sqlite
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs/memdb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -42,7 +42,7 @@ func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	var steps atomic.Int64
-	sqlsuite.CheckCost(t, sqlsuite.Metered{
+	outboxsuite.CheckCost(t, outboxsuite.Metered{
 		Open: func(t *testing.T) (*node.Node, *sql.DB) {
 			file, err := (&sqlitedriver.SQLite{}).OpenConnector(memdb.TestDB(t))
 			require.NoError(t, err)
@@ -52,6 +52,6 @@ func TestOutboxCostDoesNotGrowWithTheBacklog(t *testing.T) {
 			return nodetest.Single(t), db
 		},
 		Analyze: []string{"ANALYZE %s"},
-		Meters:  []sqlsuite.Meter{{Unit: "instructions", Limit: 130, Total: func(*sqlsuite.Rig) int64 { return steps.Load() }}},
+		Meters:  []outboxsuite.Meter{{Unit: "instructions", Limit: 130, Total: func(*outboxsuite.Rig) int64 { return steps.Load() }}},
 	})
 }

@@ -1,4 +1,4 @@
-package sqlsuite
+package outboxsuite
 
 import (
 	"context"

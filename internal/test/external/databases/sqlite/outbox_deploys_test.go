@@ -1,4 +1,4 @@
-package outbox_test
+package sqlite
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -16,7 +16,7 @@ import (
 func TestARowThatNeedsANewerClusterVersionWaitsForIt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
-		r := sqlsuite.New(t, c.Node(0), sqlite(t), outbox.Config{})
+		r := outboxsuite.New(t, c.Node(0), inMemory(t), outbox.Config{})
 		other := r.Queue("other", workqueue.Config{})
 		r.Commit(r.Mail, "first", workqueue.FairKey("tenant"))
 		r.Commit(r.Mail, "second")
@@ -41,7 +41,7 @@ func TestRaisingKeepExtendsTheRowsThatAreKeptAlready(t *testing.T) {
 		stop := r.Relay()
 		r.Flush()
 		stop()
-		sqlsuite.New(t, r.Node, r.DB, outbox.Config{Table: r.Config.Table, Keep: 12 * time.Second}).Relay()
+		outboxsuite.New(t, r.Node, r.DB, outbox.Config{Table: r.Config.Table, Keep: 12 * time.Second}).Relay()
 		time.Sleep(11 * time.Second)
 		require.Equal(t, 1, r.Rows())
 		time.Sleep(5 * time.Second)

@@ -1,5 +1,5 @@
-// Package sqlsuite has the tests that an outbox must pass on every database.
-package sqlsuite
+// Package outboxsuite has the tests that an outbox must pass on every database.
+package outboxsuite
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package saga_test
+package sqlite
 
 import (
 	"database/sql"
@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/saga/sqlsuite"
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/external/databases/sagasuite"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
-func sqlite(t *testing.T) *sql.DB {
+func onDisk(t *testing.T) *sql.DB {
 	db, err := sql.Open("sqlite3", "file:"+filepath.ToSlash(filepath.Join(t.TempDir(), "bank.db"))+
 		"?_txlock=deferred&_pragma=busy_timeout(120000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)")
 	require.NoError(t, err)
@@ -23,14 +24,21 @@ func sqlite(t *testing.T) *sql.DB {
 	return db
 }
 
-// The same suite runs on PostgreSQL and MariaDB in internal/test/external/databases.
+// The same suite runs on PostgreSQL and MariaDB in the parent directory.
 func TestSQLOnceOnSQLite(t *testing.T) {
-	db := sqlite(t)
-	sqlsuite.Run(t, sqlsuite.Database{DB: db, Retryable: func(error) bool { return false }})
+	db := onDisk(t)
+	sagasuite.Run(t, sagasuite.Database{DB: db, Retryable: func(error) bool { return false }})
+}
+
+func requireInvalid(t *testing.T, err error, text string) {
+	t.Helper()
+	require.ErrorAs(t, err, new(*saga.InvalidError))
+	require.ErrorIs(t, err, consensus.ErrInvalid)
+	require.ErrorContains(t, err, text)
 }
 
 func TestSQLOnceRefusesBadInput(t *testing.T) {
-	tx, err := sqlite(t).Begin()
+	tx, err := onDisk(t).Begin()
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, tx.Rollback()) }()
 	once := func(tx *sql.Tx, table, key string) error {

@@ -1,6 +1,5 @@
-// Package sqlsuite tests saga.SQLOnce on any database. It uses only the standard library, so that the
-// modules that have the drivers can share it.
-package sqlsuite
+// Package sagasuite tests saga.SQLOnce on any database.
+package sagasuite
 
 import (
 	"context"

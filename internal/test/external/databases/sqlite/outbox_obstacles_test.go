@@ -1,4 +1,4 @@
-package outbox_test
+package sqlite
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
 )
@@ -44,7 +44,7 @@ func TestDeletingTheHeaderDoesNotRepeatTheBatchInProgress(t *testing.T) {
 				r := single(t, outbox.Config{})
 				relayWithoutSettling(r, "once")
 				if r.Exec("DELETE FROM %s WHERE id = -1"); reopen {
-					r = sqlsuite.New(t, r.Node, r.DB, r.Config)
+					r = outboxsuite.New(t, r.Node, r.DB, r.Config)
 				}
 				r.Relay()
 				r.Expect("once")
@@ -68,7 +68,7 @@ func TestAfterTheHeaderWasDeletedARestoreReplaysOnlyRowsOfTheSameIdentity(t *tes
 				require.NoError(t, r.Node.Admin().Snapshot(t.Context(), &backup))
 				deliver("before")
 				if r.Exec("DELETE FROM %s WHERE batch = 0"); reopen {
-					r = sqlsuite.New(t, r.Node, r.DB, r.Config)
+					r = outboxsuite.New(t, r.Node, r.DB, r.Config)
 				}
 				deliver("after")
 				require.NoError(t, r.Node.Admin().Restore(t.Context(), &backup))

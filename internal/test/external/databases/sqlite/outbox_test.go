@@ -1,4 +1,4 @@
-package outbox_test
+package sqlite
 
 import (
 	"context"
@@ -14,15 +14,15 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/outbox"
 )
 
-// sqlite has one connection, so a Submit that needed a second one would hang.
-func sqlite(t *testing.T) *sql.DB {
+// inMemory has one connection, so a Submit that needed a second one would hang.
+func inMemory(t *testing.T) *sql.DB {
 	db, err := sql.Open("sqlite3", memdb.TestDB(t))
 	require.NoError(t, err)
 	db.SetMaxOpenConns(1)
@@ -35,15 +35,15 @@ func inBubble(t *testing.T, fn func(*testing.T)) {
 	synctest.Test(t, fn)
 }
 
-func single(t *testing.T, cfg outbox.Config) *sqlsuite.Rig {
-	return sqlsuite.New(t, nodetest.Single(t), sqlite(t), cfg)
+func single(t *testing.T, cfg outbox.Config) *outboxsuite.Rig {
+	return outboxsuite.New(t, nodetest.Single(t), inMemory(t), cfg)
 }
 
 func errOf[T any](_ T, err error) error { return err }
 
-// The same cases run on PostgreSQL and MariaDB in internal/test/external/databases.
+// The same cases run on PostgreSQL and MariaDB in the parent directory.
 func TestOnSQLite(t *testing.T) {
-	for name, test := range sqlsuite.Cases {
+	for name, test := range outboxsuite.Cases {
 		t.Run(name, func(t *testing.T) { inBubble(t, func(t *testing.T) { test(single(t, outbox.Config{})) }) })
 	}
 }
@@ -58,7 +58,7 @@ func TestALocalCommitDoesNotWaitForThePoll(t *testing.T) {
 		require.Len(t, r.Tasks(r.Mail), 1)
 
 		time.Sleep(time.Minute)
-		sqlsuite.New(t, r.Node, r.DB, r.Config).Commit(r.Mail, "through another")
+		outboxsuite.New(t, r.Node, r.DB, r.Config).Commit(r.Mail, "through another")
 		r.Box.Wake()
 		time.Sleep(100 * time.Millisecond)
 		require.Len(t, r.Tasks(r.Mail), 2)

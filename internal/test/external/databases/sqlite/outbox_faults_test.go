@@ -1,4 +1,4 @@
-package outbox_test
+package sqlite
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/outbox/sqlsuite"
+	"github.com/clatter-go/clatter/internal/test/external/databases/outboxsuite"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -27,12 +27,12 @@ func TestRivalRelaysMakeOneTaskOfEachRowThroughCrashesAndRestores(t *testing.T) 
 }
 
 func rivalRelays(t *testing.T, keep time.Duration) {
-	ctx, db := t.Context(), sqlite(t)
+	ctx, db := t.Context(), inMemory(t)
 	c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond}))
-	var rigs [3]*sqlsuite.Rig
+	var rigs [3]*outboxsuite.Rig
 	var stop [3]func()
 	start := func(i int) {
-		rigs[i] = sqlsuite.New(t, c.Node(i), db, outbox.Config{Table: "box", Keep: keep})
+		rigs[i] = outboxsuite.New(t, c.Node(i), db, outbox.Config{Table: "box", Keep: keep})
 		stop[i] = rigs[i].Relay()
 	}
 	for i := range rigs {
@@ -65,7 +65,7 @@ func rivalRelays(t *testing.T, keep time.Duration) {
 }
 
 // relayWithoutSettling leaves a row in the table after it has become a task. The DELETE reports no error.
-func relayWithoutSettling(r *sqlsuite.Rig, payload string) {
+func relayWithoutSettling(r *outboxsuite.Rig, payload string) {
 	r.Exec("CREATE TRIGGER refuse BEFORE DELETE ON %s BEGIN SELECT RAISE(IGNORE); END")
 	r.Commit(r.Mail, payload)
 	stop := r.Relay()
@@ -77,7 +77,7 @@ func relayWithoutSettling(r *sqlsuite.Rig, payload string) {
 func TestTwoDatabasesMayShareAName(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		a := single(t, outbox.Config{})
-		b := sqlsuite.New(t, a.Node, sqlite(t), a.Config)
+		b := outboxsuite.New(t, a.Node, inMemory(t), a.Config)
 		relayWithoutSettling(a, "a")
 		relayWithoutSettling(b, "b")
 		require.Equal(t, 1, a.Rows())
@@ -112,7 +112,7 @@ func TestAnIdleRelayReplaysKeptRowsAfterEachRestoreAndIntoANewCluster(t *testing
 			r.Expect("kept")
 		}
 		stop()
-		r = sqlsuite.New(t, nodetest.Single(t), r.DB, r.Config)
+		r = outboxsuite.New(t, nodetest.Single(t), r.DB, r.Config)
 		r.Relay()
 		time.Sleep(20 * time.Second)
 		r.Expect("kept")
@@ -125,12 +125,12 @@ func TestRowsThatOnlyAnotherRelayCanSubmitWaitForIt(t *testing.T) {
 			cfg.Expect, cfg.FoundAlone, cfg.NonVoter = 1-i, i == 0, i == 1
 			cfg.Authorize = node.Policy{{Nodes: []string{"n0"}, Vote: true}, {Nodes: []string{"n1"}, Write: []string{"shop", "mail"}}}
 		}))
-		r := sqlsuite.New(t, c.Node(1), sqlite(t), outbox.Config{})
+		r := outboxsuite.New(t, c.Node(1), inMemory(t), outbox.Config{})
 		r.Commit(r.Queue("forbidden", workqueue.Config{}), "")
 		newer := binary.BigEndian.AppendUint32([]byte{200}, crc32.ChecksumIEEE([]byte{200}))
 		r.Exec("INSERT INTO %s (token, queue, task, created) VALUES (1, 'newer', ?, 0)", newer)
 		r.Commit(r.Mail, "allowed")
-		waitingAfter := func(relay *sqlsuite.Rig) int64 {
+		waitingAfter := func(relay *outboxsuite.Rig) int64 {
 			relay.Relay()
 			time.Sleep(10 * time.Second)
 			s, err := r.Box.Status(t.Context())
@@ -139,7 +139,7 @@ func TestRowsThatOnlyAnotherRelayCanSubmitWaitForIt(t *testing.T) {
 			return s.Waiting
 		}
 		require.EqualValues(t, 2, waitingAfter(r))
-		require.EqualValues(t, 1, waitingAfter(sqlsuite.New(t, c.Node(0), r.DB, r.Config)))
+		require.EqualValues(t, 1, waitingAfter(outboxsuite.New(t, c.Node(0), r.DB, r.Config)))
 	})
 }
 
