@@ -191,7 +191,8 @@ func (n *Node) handOverWork(ctx context.Context, plan *leaveplan.Plan) (running,
 	var queues sync.WaitGroup
 	queues.Go(func() {
 		stopped := closedBefore(waiting, returned)
-		if tasks = leaveStep("hand back tasks", n.queues.HandBack(ctx)); !stopped && tasks != nil {
+		tasks = leaveStep("hand back tasks", n.queues.HandBack(ctx))
+		if !stopped && tasks != nil {
 			handlers, tasks = fmt.Errorf("%w: %w", tasks, context.Cause(waiting)), nil
 		}
 	})

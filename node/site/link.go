@@ -180,7 +180,8 @@ func (c *client) write(ctx context.Context, l *link, s conn) {
 		if cap(batch) > 2*batchSize {
 			batch = nil
 		}
-		if batch = c.take(l, batch[:0]); len(batch) > 0 && s.WriteFrames(batch) != nil {
+		batch = c.take(l, batch[:0])
+		if len(batch) > 0 && s.WriteFrames(batch) != nil {
 			return
 		}
 	}

@@ -28,7 +28,8 @@ func (e *Engine) newAttempt(flights int) *attempt {
 
 // leave is called for a flight whose last caller has given up.
 func (a *attempt) leave(cause error) (cancelled bool) {
-	if cancelled = a.flights.Add(-1) == 0; cancelled {
+	cancelled = a.flights.Add(-1) == 0
+	if cancelled {
 		a.cancel(cause)
 	}
 	return cancelled

@@ -152,6 +152,7 @@ func (p *Pilot) release(v *View) Step {
 	if len(outs) == 0 {
 		return Step{}
 	}
+	// The leader goes last, because dropping it needs a transfer of leadership first.
 	out := slices.MinFunc(outs, func(a, b Seat) int { return side(a.ID == v.Self) - side(b.ID == v.Self) })
 	why := fmt.Sprintf("%s is leaving and no member can replace it", out.Name)
 	if met(without(v.voters(), out.ID)) {

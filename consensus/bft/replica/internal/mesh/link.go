@@ -168,7 +168,8 @@ func (l *Link) write() {
 		if cap(buf) > keepBuffer {
 			buf = nil
 		}
-		if buf = l.take(buf[:0]); len(buf) == 0 {
+		buf = l.take(buf[:0])
+		if len(buf) == 0 {
 			continue
 		}
 		if _, err := l.conn.Write(buf); err != nil {

@@ -68,7 +68,8 @@ func (c *client) answer(ctx context.Context, command string, args []string) (str
 	case "verify": // [imported]
 		expect(len(datasets()) > 0, "there is no dataset")
 		for _, d := range datasets() {
-			if d.verifyData(ctx, c.alice); args[0] == "imported" {
+			d.verifyData(ctx, c.alice)
+			if args[0] == "imported" {
 				token := must(c.alice.Mutex(d.name("held")).TryLock(ctx)).Token()
 				expect(token > d.Token, "token %d came after %d", token, d.Token)
 			} else {
