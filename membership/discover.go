@@ -121,6 +121,8 @@ type finder interface {
 	find(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error)
 }
 
+var _ = []finder{host{}, srv(""), file("")}
+
 // find asks d. It makes a panic of the user's code an error: it would end the process.
 func find(ctx context.Context, d Discoverer, own netip.AddrPort) (found []netip.AddrPort, err error) {
 	defer func() {

@@ -25,9 +25,14 @@ type Identifier interface {
 
 var errMismatch = errors.New("it is not the database that prepared the branch; check this node's connection settings")
 
+// sqlEmbedder is *SQL, or a user's type that embeds it.
+type sqlEmbedder interface{ self() *SQL }
+
+var _ sqlEmbedder = (*SQL)(nil)
+
 // sqlOf returns the *SQL that p is or embeds.
 func sqlOf(p Participant) (*SQL, bool) {
-	embeds, ok := p.(interface{ self() *SQL })
+	embeds, ok := p.(sqlEmbedder)
 	if !ok {
 		return nil, false
 	}

@@ -1,7 +1,7 @@
 // Package wiring is what a node gives to the parts that run on its cluster: primitives, queues, shards and services.
 //
 // Their constructors take a session.Cluster or a workqueue.Ledger. Those interfaces are released and cannot gain a
-// method, so this package has the one assertion that reaches beyond them.
+// method, so [Of] reaches beyond them with a type assertion.
 package wiring
 
 import (

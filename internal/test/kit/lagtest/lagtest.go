@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/lag"
 )
 
 // backlog is how many packets may wait for the node. More are lost, as in a full socket buffer.
@@ -44,6 +46,8 @@ type lateConn struct {
 }
 
 // receive ends at the first error. Only closing the socket causes one, or the deadline that precedes that.
+var _ lag.Simulated = (*lateConn)(nil)
+
 func (c *lateConn) receive() {
 	buf := make([]byte, 1<<16)
 	for {
