@@ -172,7 +172,7 @@ func (a args) ids(name string) (all []command.TaskID) {
 	return all
 }
 
-var ends = map[string]command.TaskEnd{"done": command.EndDone, "retry": command.EndRetry, "dead": command.EndDead, "discard": command.EndDiscard, "release": command.EndRelease, "checkpoint": command.EndCheckpoint, "lost": command.EndLost, "transfer": command.EndTransfer, "bad": 9}
+var ends = map[string]command.TaskEnd{"done": command.EndDone, "retry": command.EndRetry, "dead": command.EndDead, "discard": command.EndDiscard, "release": command.EndRelease, "checkpoint": command.EndCheckpoint, "lost": command.EndLost, "transfer": command.EndTransfer, "received": command.EndReceived, "bad": 9}
 
 // show prints the answer to a query, its body through text.
 func (s *script) show(q *command.Query, text func([]byte) string) {
