@@ -15,5 +15,5 @@ need_promtool() {
 step_monitoring() {
 	need_promtool
 	promtool --version | sed -n 1p
-	.ci/with-sqlite go test -tags promtool,sqlite -vet=off -count=1 -run '^Test(Monitoring|FaultsOfAnOutbox)' ./node/nodetest
+	.ci/with-sqlite go test -tags promtool,sqlite -vet=off -count=1 -run '^TestMonitoring' ./node/nodetest
 }

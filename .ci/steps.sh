@@ -70,9 +70,15 @@ readme_tests() {
 	$command "$@"
 }
 
-# sqlite_tests [FLAG]... runs the packages whose tests need SQLite, which the main module does not require.
+# sqlite_tests [FLAG]... runs the tests that need SQLite: two external packages, and the files with the tag sqlite.
+# With the tag promtool, it shares a compilation with the step monitoring.
 sqlite_tests() {
-	.ci/with-sqlite go test -tags sqlite -vet=off -count=1 -timeout 2h "$@" ./workqueue/outbox ./internal/test/external/{databases/sqlite,matrix}
+	local flags=(-vet=off -count=1 -timeout 2h "$@") tagged names status=0
+	tagged=$(files '*_test.go' | xargs -d '\n' awk 'FNR == 1 && $0 == "//go:build sqlite" { print "./" FILENAME }')
+	names=$(sed -nE 's/^func ((Test|Example)\w*)\(.*/\1/p' $tagged </dev/null | paste -sd '|')
+	go -C internal/test/external test "${flags[@]}" ./databases/sqlite ./matrix || status=1
+	.ci/with-sqlite go test -tags promtool,sqlite "${flags[@]}" -run "^($names)\$" $(dirname $tagged | sort -u) || status=1
+	return $status
 }
 
 tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
@@ -97,10 +103,11 @@ race() {
 	go test $race_flags -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
 }
 
-# compile_for OS/ARCH MODULE compiles the module's packages and tests for another platform, without optimizing or linking.
+# compile_for OS/ARCH MODULE [PACKAGE]... compiles the module's packages and tests for another platform, without optimizing or linking.
 compile_for() {
 	echo "$1: module $2, with its tests"
-	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" list -trimpath -gcflags='-N -l -dwarf=false' -export -test ./... >/dev/null
+	local packages=("${@:3}")
+	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" list -tags sqlite -trimpath -gcflags='-N -l -dwarf=false' -export -test "${packages[@]:-./...}" >/dev/null
 }
 
 # cross_build DIR OS/ARCH builds the command in DIR for another platform.

@@ -75,3 +75,4 @@ jobs:
         with:
           go-version: "1.26"
       - run: go test -short -timeout 30m ./...
+      - run: go -C internal/test/external test -short -timeout 30m ./databases/sqlite ./matrix

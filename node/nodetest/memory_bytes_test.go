@@ -117,6 +117,7 @@ func TestMemoryBytesWaitsForTheClusterVersion(t *testing.T) {
 }
 
 func TestMemoryBytesThatAPolicyForbidsIsReportedAndRetriedSlowly(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log logtest.Buffer

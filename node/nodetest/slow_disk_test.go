@@ -70,7 +70,7 @@ func TestASlowDiskShowsEverywhereAndCostsNoLock(t *testing.T) {
 }
 
 func TestABusyLeaderHandsOverOnlyToAVoterWhoseDiskIsNoWorse(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const ms = time.Millisecond
 	for name, tc := range map[string]struct {

@@ -240,7 +240,7 @@ func startsProcesses(path string) bool {
 }
 
 func TestTestsDoNotSleepOnRealTime(t *testing.T) {
-	files, set := tree(t)
+	files, set := treeWithSQLiteTests(t)
 	for _, f := range files {
 		if !f.test || usesFakeTime(f) || slices.ContainsFunc(f.imports(), startsProcesses) || realTime[f.path] != "" {
 			continue
@@ -258,7 +258,7 @@ func TestTestsDoNotSleepOnRealTime(t *testing.T) {
 
 func TestNothingIsLeftForLater(t *testing.T) {
 	testsize.Medium(t)
-	files, set := tree(t)
+	files, set := treeWithSQLiteTests(t)
 	words := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X", "not impl" + "emented"}
 	for _, f := range files {
 		for _, group := range f.text.Comments {

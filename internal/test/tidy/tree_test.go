@@ -41,6 +41,18 @@ func tree(t *testing.T) ([]*source, *token.FileSet) {
 	return files, positions
 }
 
+// treeWithSQLiteTests adds the tests that are in another module only because they need SQLite.
+func treeWithSQLiteTests(t *testing.T) ([]*source, *token.FileSet) {
+	t.Helper()
+	files, _ := tree(t)
+	for _, dir := range []string{"matrix", "databases/sqlite"} {
+		more, err := parse("internal/test/external/" + dir)
+		require.NoError(t, err)
+		files = slices.Concat(files, more)
+	}
+	return files, positions
+}
+
 var (
 	positions = token.NewFileSet()
 	parsed    = sync.OnceValues(func() ([]*source, error) { return parse(".") })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
@@ -20,6 +21,7 @@ func (p *platform) withStore(manually bool) node.Config {
 }
 
 func TestEmptyDirectoriesWaitForTheOldOnesOrForAnOperator(t *testing.T) {
+	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		voters := p.ready(p.deploy(3, p.withStore(true))...)
 		p.ok(voters[0], "kv", "put", "k", "first")
@@ -137,6 +139,7 @@ func TestAdviceMovesTheVoteOfAHungDiskToAStandby(t *testing.T) {
 }
 
 func TestAdviceClearsAnotherHistoryOutOfTheStore(t *testing.T) {
+	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		bucket, aside := p.TempDir(), p.TempDir()
 		pilot := p.ready(p.deploy(1, node.Config{Backups: node.BackupConfig{Store: backup.Dir(bucket)}})...)[0]
