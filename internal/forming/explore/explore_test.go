@@ -21,7 +21,8 @@ func explore(t *testing.T, setups map[string]setup) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(setups)) {
 		s := setups[name]
-		if s.faults = 2; *deep && s.nodes < 4 {
+		s.faults = 2
+		if *deep && s.nodes < 4 {
 			s.faults++
 		}
 		passed := t.Run(name, func(t *testing.T) {
@@ -29,7 +30,8 @@ func explore(t *testing.T, setups map[string]setup) {
 				t.Parallel()
 			}
 			states, trace := search(&s)
-			if t.Logf("%s: %d states with %d nodes and %d faults", t.Name(), states, s.nodes, s.faults); trace != "" {
+			t.Logf("%s: %d states with %d nodes and %d faults", t.Name(), states, s.nodes, s.faults)
+			if trace != "" {
 				t.Fatal(trace)
 			}
 		})

@@ -77,7 +77,8 @@ func (m *model) cut(nodes set, storeless bool) {
 
 func (m *model) crash(nodes set) {
 	for i := range nodes.all() {
-		if m.node[i].up, m.node[i].paused = false, false; !m.durable {
+		m.node[i].up, m.node[i].paused = false, false
+		if !m.durable {
 			m.forget(i)
 		}
 	}
@@ -87,7 +88,8 @@ func (m *model) crash(nodes set) {
 func (m *model) restart(nodes set, move bool) {
 	m.crash(nodes)
 	for i := range nodes.all() {
-		if m.node[i].up = true; move {
+		m.node[i].up = true
+		if move {
 			m.forget(i)
 			m.node[i].addr++
 		}

@@ -15,7 +15,8 @@ func (m *model) successors(visit func(what string, nodes set, next *model)) {
 	try := func(what string, nodes set, change func(*model)) {
 		*next = *m
 		change(next)
-		if next.normalize(); next.world != m.world || next.broken != "" {
+		next.normalize()
+		if next.world != m.world || next.broken != "" {
 			next.checkState()
 			offered++
 			visit(what, nodes, next)
@@ -30,7 +31,8 @@ func (m *model) successors(visit func(what string, nodes set, next *model)) {
 	external := func(cost uint8) attempt {
 		return func(what string, nodes set, change func(*model)) {
 			try(what, nodes, func(next *model) {
-				if change(next); next.world == m.world {
+				change(next)
+				if next.world == m.world {
 					return
 				}
 				next.spent, next.unwell = next.spent+cost, 0
@@ -69,7 +71,8 @@ func search(s *setup) (states int, trace string) {
 				}
 				choice++
 			})
-			if at++; trace != "" {
+			at++
+			if trace != "" {
 				return len(seen), trace
 			}
 		}
@@ -89,7 +92,8 @@ func replay(s *setup, edges []edge, last edge) string {
 	for _, e := range slices.Backward(path) {
 		from, choice := m, int32(0)
 		from.successors(func(what string, nodes set, next *model) {
-			if choice++; choice-1 == e.choice {
+			choice++
+			if choice-1 == e.choice {
 				m = *next
 				lines = append(lines, fmt.Sprintf("%-48s %v", strings.TrimSpace(nodes.String()+" "+what), next))
 			}
@@ -101,7 +105,8 @@ func replay(s *setup, edges []edge, last edge) string {
 		for same < len(lines) && lines[same] == lines[0] {
 			same++
 		}
-		if out += "\n" + lines[0]; same > 1 {
+		out += "\n" + lines[0]
+		if same > 1 {
 			out += fmt.Sprintf(" (%d times)", same)
 		}
 		lines = lines[same:]

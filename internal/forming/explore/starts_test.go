@@ -140,7 +140,8 @@ func (m *model) nextIndex() uint8 {
 func (m *model) restore(g uint8) {
 	m.checkTakeover(m.leader(g))
 	gr := &m.groups[g]
-	if gr.origin = g; m.backup != 0 {
+	gr.origin = g
+	if m.backup != 0 {
 		gr.origin, gr.continues = m.groups[m.claim].origin, m.groups[m.claim].cluster
 	}
 	index := m.nextIndex()
@@ -174,7 +175,7 @@ func (m *model) censuses(result func(i int, nodes set, start forming.Start, err 
 			rest &^= nodes
 			var reports []forming.Report
 			for i := range nodes.all() {
-				if m.led(m.node[i].group).has(i) || !m.node[i].replica && i != nodes.first() {
+				if m.led(m.node[i].group).has(i) || (!m.node[i].replica && i != nodes.first()) {
 					continue
 				}
 				if reports == nil {
@@ -245,7 +246,8 @@ func (m *model) reform(heir int, nodes set, start forming.Start) {
 		m.node[i].group = g
 	}
 	m.node[heir].replica, m.node[heir].votes = true, true
-	if m.replicate(g); m.store && next.origin != 0 {
+	m.replicate(g)
+	if m.store && next.origin != 0 {
 		m.checkTakeover(heir)
 		m.takeStore(g)
 	}

@@ -83,13 +83,15 @@ func (w *takeover) serves() bool {
 	return !w.stopped && !w.replicas[0].paused && (w.valid || !w.strict)
 }
 
-func (w *takeover) otherServes() bool { return w.phase == renewed || w.phase == restored && !w.strict }
+func (w *takeover) otherServes() bool {
+	return w.phase == renewed || (w.phase == restored && !w.strict)
+}
 
 func (w *takeover) productionSteps(step takeoverStep) {
 	step("production grants a lock", w.serves(), func(w *takeover) {
 		w.unsaved = true
 		s := w.stores[w.replicas[0].store]
-		w.promise(s.token <= 1 || s.cluster != 1 && !w.strict, "the tokens of a strict cluster, or of the owner of the store, do not go back")
+		w.promise(s.token <= 1 || (s.cluster != 1 && !w.strict), "the tokens of a strict cluster, or of the owner of the store, do not go back")
 		w.promise(!w.strict || !w.otherServes() || w.at != w.replicas[0].store, "two strict clusters on one store never serve together")
 	})
 	step("production loses the store for long", true, func(w *takeover) {
@@ -162,7 +164,8 @@ func (w *takeover) survey(i int) {
 	if s.cluster != 1 {
 		return
 	}
-	if r.paused = false; leads {
+	r.paused = false
+	if leads {
 		r.ownStore, s.ended, w.unconfirmed, w.valid, w.unsaved = true, false, false, true, false
 		w.disturbed = w.disturbed || w.at == r.store
 	}
@@ -178,7 +181,7 @@ func (w *takeover) verdict(i int) forming.Verdict {
 		Group: forming.Group{Cluster: 1}, Lineage: forming.Lineage{Origin: 1, Generation: w.generation, Claimed: true, Age: time.Hour},
 		HasState: true, Leads: i == 0, Durable: r.durable || w.replicas[0].durable, Unconfirmed: w.unconfirmed,
 	}
-	rival := forming.Rival{OwnStore: r.ownStore, Serving: c.renewed && !c.ended, Ended: c.ended, Unused: c.unused || !c.renewed && w.strict}
+	rival := forming.Rival{OwnStore: r.ownStore, Serving: c.renewed && !c.ended, Ended: c.ended, Unused: c.unused || (!c.renewed && w.strict)}
 	rival.Group.Cluster = c.cluster
 	rival.Lineage = forming.Lineage{Origin: 1, Generation: c.generation, Continues: c.continues, Claimed: true, Age: time.Hour}
 	return forming.Arbitrate(own, rival)
@@ -190,7 +193,7 @@ func (w *takeover) stop(i int) {
 	s, running := w.stores[r.store], w.otherServes() && w.at == r.store
 	w.stopped = true
 	w.promise(!r.durable, "a directory is never given up")
-	w.promise(r.store == 0 || r.ownStore || w.unconfirmed || i == 0 && running, endedByCopy)
+	w.promise(r.store == 0 || r.ownStore || w.unconfirmed || (i == 0 && running), endedByCopy)
 	w.promise(s.ended || running, endedByWaiting)
 	w.promise(!w.unsaved || running || s.token > 1 || s.crashed || s.continues != 1, endedByUnused)
 }
@@ -211,7 +214,8 @@ func exploreTakeovers(start takeover) map[string]string {
 			if _, seen := traces[next]; seen || found[next.broken] != "" {
 				return
 			}
-			if traces[next] = traces[from] + name + "; "; next.broken != "" {
+			traces[next] = traces[from] + name + "; "
+			if next.broken != "" {
 				found[next.broken] = traces[next]
 			} else if !next.stopped {
 				queue = append(queue, next)
