@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/caddyserver/certmagic v0.25.6
-	github.com/clatter-go/clatter v0.0.0-20261231193844-e52d6995d6fd
+	github.com/clatter-go/clatter v0.0.0-20261231221053-601bd52d0d78
 	github.com/stretchr/testify v1.12.1
 	go.uber.org/zap v1.28.0
 )
