@@ -33,6 +33,21 @@ func TestCrashesAtVaryingTimesEnd(t *testing.T) {
 	}
 }
 
+func TestACrashingTaskThatHasSurvivedAProbationStillDies(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	// The restarts make its first long probation shorter than its time to a crash.
+	s := scenario{workers: 8, jobs: beside(1, 3*minute, 8, endless), restarts: every(40, 4)}
+	for _, nodes := range []int{1, 3} {
+		for seed := range uint64(seeds) {
+			o := s.run(version.Newest, nodes, seed)
+			require.LessOrEqual(t, o.crashes, 7, "%d nodes, seed %d", nodes, seed)
+			require.Zero(t, o.stuck, "%d nodes, seed %d", nodes, seed)
+			require.Zero(t, o.dead, "%d nodes, seed %d", nodes, seed)
+		}
+	}
+}
+
 func TestARestartFromASnapshotChangesNoProbation(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
