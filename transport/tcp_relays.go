@@ -38,12 +38,15 @@ func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, na
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	opened, failures := make(chan *tunnel.Conn, len(relays)), make(chan error, len(relays))
+	older := t.tcp.knownRelays()
 	var attempts sync.WaitGroup
 	for _, relay := range relays {
 		failed := make(chan struct{})
 		attempts.Go(func() {
 			c, err := t.openTunnel(ctx, relay, tunnel.RequestQUIC, name)
-			if err == nil || !repeats {
+			if err == nil && name == "" {
+				t.tcp.addRelay(relay, older)
+			} else if err == nil || !repeats {
 				t.tcp.rankRelay(relay, err == nil)
 			}
 			if err != nil {
@@ -87,4 +90,20 @@ func (s *tunnels) rankRelay(addr netip.AddrPort, worked bool) {
 	} else {
 		s.relays = append(others, addr)
 	}
+}
+
+// addRelay ranks a seed that has answered. It goes behind the first relay and the seeds that have answered sooner,
+// because it may be far away, and before the other older relays, because those may have been replaced.
+func (s *tunnels) addRelay(addr netip.AddrPort, older []netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.relays, addr) {
+		return
+	}
+	others := s.relays[:min(len(s.relays), maxRelays-1)]
+	at := min(1, len(others))
+	for at < len(others) && !slices.Contains(older, others[at]) {
+		at++
+	}
+	s.relays = slices.Insert(others, at, addr)
 }

@@ -179,3 +179,17 @@ func TestADialPassesTheDeadBackendOfABalancer(t *testing.T) {
 	_, err := start(t, cfg, &pages{}).DialGossip(t.Context(), relay.Self().Addr, "")
 	require.NoError(t, err)
 }
+
+func TestTheSeedThatAnswersFirstStaysTheFirstRelay(t *testing.T) {
+	t.Parallel()
+	near, far := start(t, tcpConfig(t, "near", false), &pages{}), start(t, tcpConfig(t, "far", false), &pages{})
+	cfg := config(loopback(t), "cli", 1)
+	cfg.TCP = TCP{Dial: true, Relayed: true}
+	cli := start(t, cfg, &pages{})
+	seeds := []netip.AddrPort{near.Self().Addr, far.Self().Addr}
+	for _, seed := range seeds {
+		_, err := cli.DialGossip(t.Context(), seed, "")
+		require.NoError(t, err)
+	}
+	require.Equal(t, seeds, cli.tcp.knownRelays())
+}
