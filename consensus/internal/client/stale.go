@@ -81,6 +81,8 @@ func (c *Client) askAround(ctx context.Context, req []byte, local protocol.Stale
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
+	// A replica that has just started may not have heard of the leader yet, so the poll first outlasts a silent voter.
+	preferVotersUntil := time.Now().Add(2 * p.patience())
 	for ctx.Err() == nil {
 		names := c.host.VoterNames()
 		if local.TooOld && !c.linked() { // most voters are probably down, so asking in turn would take long
@@ -90,7 +92,7 @@ func (c *Client) askAround(ctx context.Context, req []byte, local protocol.Stale
 			return local, ctx.Err()
 		}
 		for range names {
-			if !local.TooOld && c.host.Reader() != nil {
+			if !local.TooOld && c.host.Reader() != nil && !time.Now().Before(preferVotersUntil) {
 				return local, errHasReplica
 			}
 			at := c.glances.Load()
@@ -127,6 +129,11 @@ type staleAnswer struct {
 	err   error
 }
 
+// patience is how long try waits.
+func (p *poll) patience() time.Duration {
+	return lag.Stretch(p.client.cfg.Transport, 3*p.client.cfg.Pace.ElectionTimeout())
+}
+
 // try asks voters, and reports whether any voter has given an answer that is new enough. It waits as
 // long as a voter needs to notice that it is cut off. The call continues after that, because a large
 // answer may still be arriving.
@@ -144,7 +151,7 @@ func (p *poll) try(ctx context.Context, voters ...string) bool {
 			}
 		})
 	}
-	late := time.After(lag.Stretch(p.client.cfg.Transport, 3*p.client.cfg.Pace.ElectionTimeout()))
+	late := time.After(p.patience())
 	for slices.ContainsFunc(voters, func(voter string) bool { return p.pending[voter] }) {
 		select {
 		case a := <-p.answers:
