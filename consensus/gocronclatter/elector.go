@@ -19,6 +19,9 @@ import (
 // tick. It is half the shortest period of a cron expression.
 const sameTick = 500 * time.Millisecond
 
+// errNoLeader marks a wait as failed. node.Run would take the observer's error alone for the end of a healthy stream.
+var errNoLeader = errors.New("no leader became ready")
+
 // Elector is a [gocron.Elector] that lets the leader of an election run the jobs. A new leader whose
 // clock is behind skips the ticks that its predecessor has run, for [MaxSkew] at most.
 type Elector struct {
@@ -56,6 +59,9 @@ func NewElector(ctx context.Context, c Client, name string, opts ...Option) (*El
 	}()
 	if err := awaitLeader(waiting, c.Election(name)); err != nil {
 		e.Close()
+		if ctx.Err() != nil {
+			err = fmt.Errorf("%w: %w", errNoLeader, err)
+		}
 		return nil, fmt.Errorf("gocron elector %s: %w", display.Quote(name), err)
 	}
 	return e, nil
