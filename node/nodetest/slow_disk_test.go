@@ -105,24 +105,22 @@ func TestABusyLeaderHandsOverOnlyToAVoterWhoseDiskIsNoWorse(t *testing.T) {
 	}
 }
 
-func TestABusyLeaderHandsOverToADiskForWhichCommitsWaitAnyway(t *testing.T) {
+// A leader with a slow disk would hand the leadership back, and each change stalls the writes.
+func TestABusyLeaderStaysWhenAllOtherDisksAreSlow(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
-	for took, handsOver := range map[time.Duration]bool{300 * time.Millisecond: true, 1800 * time.Millisecond: false} {
-		t.Run(took.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newLoadedCluster(t, 3)
-				leader := c.Index(c.WaitLeader(t.Context()))
-				h, err := c.Node(3).Mutex("m").Lock(t.Context())
-				require.NoError(t, err)
-				slowSyncs(c.Disk((leader+1)%3), took)
-				slowSyncs(c.Disk((leader+2)%3), took)
-				time.Sleep(6 * time.Second)
-				c.loads[leader].Set(150 * time.Millisecond)
-				time.Sleep(20 * time.Second)
-				require.Equal(t, handsOver, c.Index(c.WaitLeader(t.Context())) != leader)
-				require.True(t, h.Valid())
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 3)
+		leader := c.Index(c.WaitLeader(t.Context()))
+		slowSyncs(c.Disk((leader+1)%3), 400*time.Millisecond)
+		slowSyncs(c.Disk((leader+2)%3), 400*time.Millisecond)
+		for range 15 {
+			put(t, c.Node(3), "k", "v")
+		}
+		c.loads[leader].Set(150 * time.Millisecond)
+		for range 20 {
+			put(t, c.Node(3), "k", "v")
+			require.Equal(t, leader, c.Index(c.WaitLeader(t.Context())))
+		}
+	})
 }

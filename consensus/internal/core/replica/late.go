@@ -75,31 +75,13 @@ func (r *Replica) PeerDelay(id uint64) (delay uint64, reported bool) {
 // slow disk reaches the leader with each answer to a heartbeat.
 func (r *Replica) SyncTime(took uint64, slow bool) { r.late.sync, r.late.slowDisk = took, slow }
 
-// SlowerDisk reports whether a peer would be a worse leader because of its disk: it is slow, and its sync takes
-// longer than a commit does under this replica, or so long that its election could outlast the leases.
-// It relies on the peer's report, because a busy leader cannot tell a slow disk from a distant peer or from its own delay.
+// SlowerDisk reports whether a peer would be a worse leader because of its disk: it is slow and takes longer than
+// two syncs and one scheduling delay of this replica, or so long that its election could outlast the leases.
+// It relies on the peer's report, because a busy leader cannot tell a slow disk
+// from a distant peer or from its own delay.
 func (r *Replica) SlowerDisk(id uint64) bool {
 	p := r.late.peers[id]
-	if p == nil || p.sync == 0 {
-		return false
-	}
-	commit := max(2*r.late.sync, r.late.quorumSync(r.voters)) + r.late.own
-	return p.sync > min(commit, safeLatency)
-}
-
-// quorumSync returns the reported sync time for which every majority waits. A voter without a report counts as fast.
-func (l *lateness) quorumSync(voters []uint64) uint64 {
-	if len(voters) == 0 {
-		return 0
-	}
-	syncs := make([]uint64, len(voters))
-	for i, id := range voters {
-		if p := l.peers[id]; p != nil {
-			syncs[i] = p.sync
-		}
-	}
-	slices.Sort(syncs)
-	return syncs[len(syncs)/2]
+	return p != nil && p.sync > min(2*r.late.sync+r.late.own, safeLatency)
 }
 
 func (l *lateness) count(given, passed int) {
