@@ -31,20 +31,3 @@ func TestAStaleReadOnAStandbyThatRestartedAloneSaysThatItIsTooOld(t *testing.T) 
 		require.ErrorAs(t, err, new(*consensus.StaleError))
 	})
 }
-
-func TestAStaleReadOnAStartingStandbyGetsPastASilentLeader(t *testing.T) {
-	testsize.Medium(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := nodetest.New(t, 4)
-		put(t, c.Node(0), "k", "v")
-		time.Sleep(20 * time.Second)
-		s, err := c.Node(0).Status(t.Context())
-		require.NoError(t, err)
-		standby := c.Index(s.Standbys[0])
-		c.Crash(standby)
-		c.Partition([]int{standby}, []int{c.Index(s.Leader)})
-		require.NoError(t, c.Begin(t.Context(), standby))
-		require.NoError(t, errorOf(c.Node(standby).KV("").Get(limited(t), "k", kv.Stale(time.Minute))))
-	})
-}

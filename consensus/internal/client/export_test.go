@@ -73,3 +73,8 @@ func (c *Client) Compass() *protocol.LeaderHint                  { return c.comp
 func (c *Client) Watching() *atomic.Int64                        { return &c.watching }
 func (c *Client) AskWhoLeads(ctx context.Context, except string) { c.askWhoLeads(ctx, except) }
 func (c *Client) Source() string                                 { return c.currentSource() }
+
+// Poll is a stale read that began before this node had a replica.
+func (c *Client) Poll(ctx context.Context, q *command.Query, s protocol.Staleness) (protocol.StaleRead, error) {
+	return c.askAround(ctx, protocol.AppendStaleQuery(nil, c.host.Hash(), s, q), protocol.StaleRead{})
+}

@@ -92,7 +92,12 @@ func (c *Client) askAround(ctx context.Context, req []byte, local protocol.Stale
 			return local, ctx.Err()
 		}
 		for range names {
-			if !local.TooOld && c.host.Reader() != nil && !time.Now().Before(preferVotersUntil) {
+			if !local.TooOld && c.host.Reader() != nil {
+				// Asking in turn could spend the remaining time on silent voters.
+				p.try(ctx, names...)
+				if p.heard || time.Now().Before(preferVotersUntil) {
+					break
+				}
 				return local, errHasReplica
 			}
 			at := c.glances.Load()

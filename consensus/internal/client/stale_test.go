@@ -1,0 +1,35 @@
+package client_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+)
+
+func TestAPollGetsPastASilentVoterAlthoughTheNodeHasAReplicaByNow(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	for reached := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
+			defer c.Stop()
+			ctx, cancel := enginetest.Within(time.Minute)
+			defer cancel()
+			reader := c.Others(c.Leader())[0]
+			require.NoError(t, reader.Put(ctx, "k", "v"))
+			time.Sleep(5 * time.Second)
+			c.Net.Isolate(c.Others(reader)[1-reached].Addr)
+			seen, err := reader.Engine.Client().Poll(ctx, &command.Query{Kind: command.QueryVersion}, protocol.Staleness{MaxAge: time.Minute})
+			require.NoError(t, err)
+			require.False(t, seen.TooOld)
+		})
+	}
+}
