@@ -17,7 +17,7 @@ func TestASurvivedProbationSparesATaskOnlyOnce(t *testing.T) {
 		defer sh.mu.Unlock()
 		r := sh.entry(1).record
 		r.lost, r.suspect, r.crashes = true, true, maxCrashes+sparedCrashes
-		sh.losses = map[*record]*losses{r: {since: time.Now(), survived: true}}
+		sh.losses = map[*record]*losses{r: {since: time.Now(), sparedTo: r.crashes}}
 
 		const alone, ambiguous = false, true
 		for _, want := range []state{isReady, isDead} {

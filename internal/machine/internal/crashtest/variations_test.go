@@ -48,6 +48,12 @@ func TestACrashingTaskThatHasSurvivedAProbationStillDies(t *testing.T) {
 	}
 }
 
+func TestAPartitionDoesNotUndoASurvivedProbation(t *testing.T) {
+	t.Parallel()
+	s := scenario{workers: 8, jobs: healthy(2, endless), restarts: every(40, 4, 600, 1200), partitions: []int{960}}
+	require.Zero(t, s.run(version.Newest, 1, 0).dead)
+}
+
 func TestARestartFromASnapshotChangesNoProbation(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
