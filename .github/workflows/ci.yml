@@ -15,7 +15,7 @@ concurrency:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     container:
       image: golang:1.26-bookworm # the scripts install Debian's packages
       options: --init --privileged # some tests create network namespaces
