@@ -25,3 +25,12 @@ func flock(f *os.File) error {
 		return &fs.PathError{Op: "lock", Path: f.Name(), Err: err}
 	}
 }
+
+// lockedFile is a file that flock has locked.
+type lockedFile struct{ file *os.File }
+
+// Close unlocks the file first. A child process shares it between fork and exec, and would keep it locked.
+func (l lockedFile) Close() error {
+	_ = syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN) // if it fails, closing still releases the lock
+	return l.file.Close()
+}

@@ -36,5 +36,5 @@ func lockFile(name string) (io.Closer, error) {
 	if err := flock(f); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return lockedFile{f}, nil
 }

@@ -249,7 +249,7 @@ func (r rootFS) Lock(name string) (io.Closer, error) {
 	if err := flock(f); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return lockedFile{f}, nil
 }
 
 func (r rootFS) Rename(from, to string) error {

@@ -30,5 +30,8 @@ func flock(f *os.File) error {
 	return withPath("lock", f.Name(), err)
 }
 
+// lockedFile is a file that flock has locked. Closing it is enough, because child processes do not inherit it.
+type lockedFile struct{ *os.File }
+
 // syncNames has nothing to do: NTFS journals names, and directories cannot be flushed.
 func syncNames(*os.File) error { return nil }
