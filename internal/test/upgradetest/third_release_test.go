@@ -237,6 +237,8 @@ func TestARestoreDuringAnUpgradeFromTheThirdReleaseKeepsTheReplicasEqual(t *test
 	require.ErrorContains(t, old.fails("restore "+backup), unreadable)
 	current.requireContents(contents{tasks: enoughTasks, rounds: 1})
 	current.must("restore " + backup)
-	old.requireContents(contents{tasks: enoughTasks})
+	// The ticks may have a gap, because the schedule runs during the restore: see "Restore" in docs/operations.md.
+	require.Equal(t, enoughTasks, old.number("tasks"))
+	require.Zero(t, old.number("count rounds"))
 	requireAgreement(t, all)
 }
