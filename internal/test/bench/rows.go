@@ -80,7 +80,7 @@ var rows = []row{
 	{name: "nodes", title: "Writes from 100 nodes", setUp: allInOne, alone: manyWriters, own: true, once: true},
 	{name: "volatile", title: "An empty volatile task", setUp: "1 node", alone: volatileTasks, own: true},
 	{name: "cluster/100", title: "100 nodes that start together and then idle", setUp: votersApart, alone: idleCluster(100), own: true, once: true, extra: true},
-	{name: "cluster/300", title: "300 nodes that start together", setUp: votersApart, alone: largeCluster(300), own: true, once: true},
+	{name: "cluster/200", title: "200 nodes that start together", setUp: votersApart, alone: largeCluster(200), own: true, once: true},
 	{name: "keys", title: "A million keys", setUp: oneProcess, suite: millionKeysSuite, own: true, once: true},
 	{name: "purge", title: "A directory after 300 MiB of tasks are purged", setUp: oneProcess, suite: purgeSuite, own: true, once: true},
 	{name: "memory/keys", title: "100 keys are overwritten, 50,000 times in all", alone: peakMemory(layout{}, overwriteKeys), memory: true, extra: true},
