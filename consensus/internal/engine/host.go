@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
@@ -50,10 +51,11 @@ func (h host) Reader() protocol.Reader {
 type Parts struct {
 	Founder *bootstrap.Bootstrapper
 	Server  *voter.Server
-	Replica *voter.Voter // nil unless one is running
+	Replica *voter.Voter       // nil unless one is running
+	Link    *client.RemoteLink // nil while the node leads or has no link
 }
 
 // PartsOf returns the components of e, for tests of other packages that run whole nodes.
 func PartsOf(e *Engine) Parts {
-	return Parts{Founder: e.founder, Server: e.server, Replica: e.replica()}
+	return Parts{Founder: e.founder, Server: e.server, Replica: e.replica(), Link: e.driver.RemoteLink()}
 }

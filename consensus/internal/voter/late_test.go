@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/engine"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
@@ -56,6 +58,26 @@ func everyNodeWorks(t *testing.T, c *enginetest.Cluster, limit time.Duration) {
 	wg.Wait()
 }
 
+// keepsDirectLinks makes calls on every node, and requires that each keeps its direct link to the leader.
+// The voters' counts of relayed streams cannot show that, because a node that waits also probes through them.
+func keepsDirectLinks(t *testing.T, c *enginetest.Cluster, limit time.Duration) {
+	t.Helper()
+	links := map[*enginetest.Node]*client.RemoteLink{}
+	for _, n := range c.Others(c.Leader()) {
+		links[n] = engine.PartsOf(n.Engine).Link
+		require.NotNil(t, links[n])
+		require.False(t, links[n].Relayed)
+	}
+	for range 3 {
+		everyNodeWorks(t, c, limit)
+	}
+	for n, link := range links {
+		if engine.PartsOf(n.Engine).Link != link {
+			t.Errorf("%s has dropped its link to the leader", n.Config.Name)
+		}
+	}
+}
+
 func termOf(n *enginetest.Node) uint64 { return n.Engine.Status().Term }
 
 func TestLateNodesKeepTheirLeaderAndTheirCallsSucceed(t *testing.T) {
@@ -74,11 +96,8 @@ func TestLateNodesKeepTheirLeaderAndTheirCallsSucceed(t *testing.T) {
 							n.Load.Set(700 * time.Millisecond)
 						}
 					}
-					for range 3 {
-						everyNodeWorks(t, c, 7*time.Second)
-					}
+					keepsDirectLinks(t, c, 7*time.Second)
 					require.Equal(t, term, termOf(leader))
-					require.Zero(t, relayed(c), "the direct links work")
 					require.NotContains(t, out.String(), "level=WARN")
 				})
 			})
@@ -166,9 +185,6 @@ func TestASlowLinkIsKeptWhenNoOtherIsFaster(t *testing.T) {
 		for _, n := range c.Others(far) {
 			c.Net.Set(n.Addr, far.Addr, memnet.Rule{Delay: time.Second})
 		}
-		for range 3 {
-			everyNodeWorks(t, c, 3*time.Second)
-		}
-		require.Zero(t, relayed(c))
+		keepsDirectLinks(t, c, 3*time.Second)
 	})
 }
