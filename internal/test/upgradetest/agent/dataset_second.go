@@ -83,6 +83,7 @@ func readTenants(d *dataset) {
 }
 
 func useTenants(d *dataset) {
+	term := must(d.Status(d.ctx)).Term
 	q := queue(d, "tenants", wq.Config{})
 	id, err := q.Submit(d.ctx, "twin", wq.UniqueUntilStarted("index"))
 	expectError("a debounced key", err, wq.ErrDuplicate)
@@ -93,7 +94,9 @@ func useTenants(d *dataset) {
 		order = append(order, t.Payload)
 		check(t.Ack(d.ctx))
 	}
-	expect(slices.Index(order, "small") <= 1, "the small tenant lost its turn: %v", order)
+	// A change of leader can lose an assignment, and with it a turn; see "Fairness" in docs/queue-rules.md.
+	leaderChanged := must(d.Status(d.ctx)).Term != term
+	expect(slices.Index(order, "small") <= 1 || leaderChanged, "the small tenant lost its turn: %v", order)
 	check(q.RunNow(d.ctx, noted[wq.TaskID](d, "failed once")))
 	t := must(q.Reserve(d.ctx, late))
 	expectEqual("attempt of the task that failed once", t.Attempt, 2)
