@@ -29,6 +29,7 @@ type checker struct {
 
 	hasHistory atomic.Bool // historyKey must exist
 	mayLose    atomic.Bool // recent writes may be lost since the last call of checkWrites
+	stranded   atomic.Bool // the history is on replicas that wait for an operator
 
 	mu       sync.Mutex
 	holds    map[*process]*lock.Hold
@@ -108,7 +109,7 @@ func (c *checker) granted(p *process, hold *lock.Hold) {
 func (c *checker) write(ctx context.Context, p *process) {
 	key := fmt.Sprintf("%s/%d", p.pod, c.writers.Add(1))
 	for n := 1; ctx.Err() == nil; n++ {
-		expected := c.hasHistory.Load()
+		expected := c.hasHistory.Load() && !c.stranded.Load()
 		_, err := p.KV("").Get(ctx, historyKey)
 		if err == nil {
 			p.sawHistory.Store(true)
@@ -131,6 +132,13 @@ func (c *checker) servedEmpty(p *process) {
 	if c.hasHistory.Load() && (c.fleet.store || !c.fleet.exposure.allowsTwoHolders()) {
 		c.violation("%s serves an empty state", p.pod)
 	}
+}
+
+// noteRescueAdvice records whether a replica asks an operator to restore its state. Without a store, an
+// empty cluster that the faults allowed goes on serving for that long: see "Limits" in docs/forming.md.
+func (c *checker) noteRescueAdvice(asked bool) {
+	allowed := c.stranded.Load() || c.fleet.exposure.allowsTwoHolders()
+	c.stranded.Store(asked && allowed && !c.fleet.store)
 }
 
 // checkHistory requires the history to be in the cluster of p, or begins a new one if it could be lost.

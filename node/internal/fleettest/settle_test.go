@@ -62,6 +62,8 @@ func (f *fleet) await(check func() []error) {
 	}
 	for calm, reset := time.Now(), false; ; f.wait(50 * time.Millisecond) {
 		errs := check()
+		needsRescue := len(errs) > 0 && strings.Contains(errors.Join(errs...).Error(), rescueAdvice)
+		f.checker.noteRescueAdvice(needsRescue)
 		switch {
 		case len(errs) == 0:
 			return
@@ -71,7 +73,7 @@ func (f *fleet) await(check func() []error) {
 			calm = time.Now()
 		case time.Since(calm) > recoveryTime:
 			f.t.Fatalf("the fleet is not ready %v after the last fault:\n%v", recoveryTime, errors.Join(errs...))
-		case time.Since(calm) > patience && strings.Contains(errors.Join(errs...).Error(), rescueAdvice):
+		case time.Since(calm) > patience && needsRescue:
 			require.True(f.t, f.checker.mayLose.Load(), "orderly events must need no operator:\n%v", errors.Join(errs...))
 			f.rescue()
 			calm = time.Now()
