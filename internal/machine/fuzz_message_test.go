@@ -97,7 +97,8 @@ func fill(v reflect.Value, depth int) {
 }
 
 // FuzzMessage: what decodes has one encoding from then on, which gives the same message
-// again; nothing costs memory out of proportion. The first byte chooses the message.
+// again, except for unused fields; nothing costs memory out of proportion. The first byte
+// chooses the message.
 func FuzzMessage(f *testing.F) {
 	for i, m := range travelling {
 		f.Add(append([]byte{byte(i)}, command.Encode(filled(m))...))
@@ -121,15 +122,27 @@ func FuzzMessage(f *testing.F) {
 		again := reflect.New(kind).Interface().(command.Message)
 		enc := command.Encode(m)
 		require.NoError(t, command.Decode(enc, again))
-		if c, ok := m.(*command.Cmd); ok && c.Once.Key == "" && again.(*command.Cmd).Once.Digest == nil {
-			c.Once.Digest = nil // nothing reads a digest without a key, so the short encoding omits it
-		}
-		require.Equal(t, m, again)
 		require.Equal(t, enc, command.Encode(again))
 		if kind == reflect.TypeFor[command.Query]() {
 			New().Query(m.(*command.Query))
 		}
+		require.Equal(t, withoutUnusedFields(m), withoutUnusedFields(again))
 	})
+}
+
+// withoutUnusedFields clears the fields that the encoding may omit, because nothing reads them in such a message.
+func withoutUnusedFields(message command.Message) command.Message {
+	switch m := message.(type) {
+	case *command.Cmd:
+		if m.Once.Key == "" {
+			m.Once.Digest = nil
+		}
+	case *command.Query:
+		if m.Kind != command.QueryTasks && m.Kind != command.QueryNewestTasks {
+			m.Filter = command.TaskFilter{}
+		}
+	}
+	return message
 }
 
 // FuzzEntry: an entry that decodes is made of a stamp and commands that make the same
