@@ -16,7 +16,7 @@ import (
 )
 
 // FuzzSeed: a seed that is taken is one of the five forms, and a host of it is found
-// again when it is written anew.
+// again when it is written anew. A host that begins with a slash fails at its lookup.
 func FuzzSeed(f *testing.F) {
 	for _, s := range []string{"10.0.0.1:7946", "dns://app.internal:7946", "srv://_clatter._udp.app", "file:///etc/seeds", "lan://", "[::1]:1", "http://x:1", ":1", "a:0"} {
 		f.Add(s)
@@ -32,6 +32,11 @@ func FuzzSeed(f *testing.F) {
 			return
 		}
 		if h, ok := d.(host); ok {
+			if strings.HasPrefix(h.name, "/") { // dns:// would drop the slash
+				_, err := h.Discover(t.Context())
+				require.ErrorAs(t, err, new(noAddress))
+				return
+			}
 			again, err := sourceOf("dns://" + net.JoinHostPort(h.name, strconv.Itoa(int(h.port))))
 			require.NoError(t, err)
 			require.Equal(t, h, again)
