@@ -86,14 +86,18 @@ func (e *Engine) seatRequested(req []byte) (id uint64, err error) {
 	return voter.ReadIDRequest(e.hash(), req)
 }
 
-// answerInvite begins to follow the log, as the leader asks once this node has its seat.
-func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte) ([]byte, error) {
+// answerInvite begins to follow the log, as the leader asks once this node has its seat. A node without a
+// directory first asks for the lineage, because its cluster may have re-formed.
+func (e *Engine) answerInvite(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
 	id, err := e.seatRequested(req)
 	if err != nil {
 		return nil, err
 	}
 	if id != e.founder.Identity().RaftID || e.cfg.NonVoter {
 		return nil, &transport.RemoteError{Code: transport.Invalid, Message: fmt.Sprintf("%s does not go by %x or does not want to vote", e.cfg.Name, id)}
+	}
+	if e.cfg.Dir == "" && e.replica() == nil {
+		e.askLineage(ctx, from.Name)
 	}
 	if e.departure.active() {
 		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is leaving"}
