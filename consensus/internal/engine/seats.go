@@ -87,8 +87,9 @@ func (e *Engine) seatRequested(req []byte) (id uint64, err error) {
 }
 
 // answerInvite begins to follow the log, as the leader asks once this node has its seat. A node without a
-// directory first asks for the lineage, because its cluster may have re-formed.
-func (e *Engine) answerInvite(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
+// directory also asks for the lineage, because its cluster may have re-formed. It does not wait for the
+// answer, which takes fewer round trips than a promotion, so a voter that leaves is not held up.
+func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte) ([]byte, error) {
 	id, err := e.seatRequested(req)
 	if err != nil {
 		return nil, err
@@ -97,7 +98,7 @@ func (e *Engine) answerInvite(ctx context.Context, from transport.Peer, req []by
 		return nil, &transport.RemoteError{Code: transport.Invalid, Message: fmt.Sprintf("%s does not go by %x or does not want to vote", e.cfg.Name, id)}
 	}
 	if e.cfg.Dir == "" && e.replica() == nil {
-		e.askLineage(ctx, from.Name)
+		e.background(func() { e.askLineage(e.ctx, from.Name) })
 	}
 	if e.departure.active() {
 		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is leaving"}
