@@ -109,7 +109,7 @@ func (c *checker) granted(p *process, hold *lock.Hold) {
 func (c *checker) write(ctx context.Context, p *process) {
 	key := fmt.Sprintf("%s/%d", p.pod, c.writers.Add(1))
 	for n := 1; ctx.Err() == nil; n++ {
-		expected := c.hasHistory.Load() && !c.stranded.Load()
+		expected := c.hasHistory.Load() && (p.sawHistory.Load() || !c.stranded.Load())
 		_, err := p.KV("").Get(ctx, historyKey)
 		if err == nil {
 			p.sawHistory.Store(true)
