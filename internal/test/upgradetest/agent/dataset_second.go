@@ -94,9 +94,9 @@ func useTenants(d *dataset) {
 		order = append(order, t.Payload)
 		check(t.Ack(d.ctx))
 	}
-	// A change of leader can lose an assignment, and with it a turn; see "Fairness" in docs/queue-rules.md.
-	leaderChanged := must(d.Status(d.ctx)).Term != term
-	expect(slices.Index(order, "small") <= 1 || leaderChanged, "the small tenant lost its turn: %v", order)
+	// Each change of leader can lose an assignment, and with it a turn; see "Fairness" in docs/queue-rules.md.
+	elections := int(must(d.Status(d.ctx)).Term - term)
+	expect(slices.Index(order, "small") <= 1+elections, "the small tenant lost its turn: %v", order)
 	check(q.RunNow(d.ctx, noted[wq.TaskID](d, "failed once")))
 	t := must(q.Reserve(d.ctx, late))
 	expectEqual("attempt of the task that failed once", t.Attempt, 2)
