@@ -130,7 +130,7 @@ test_files() {
 	go list -f '{{range .TestGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}' "$@" | sed '/^$/d'
 }
 
-# fuzz_targets prints "./package FuzzName" for every fuzz target of the main module.
+# fuzz_targets prints "./package FuzzName" for every fuzz target of the current module.
 fuzz_targets() {
 	local dir file
 	test_files ./... |
