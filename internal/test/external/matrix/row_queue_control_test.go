@@ -115,7 +115,7 @@ func useProgress(name string) program {
 
 func useRate(name string) program {
 	const per = 10 * time.Second
-	var last atomic.Int64
+	var last, lastGap atomic.Int64
 	var printer resource
 	return func(p *process) (step, error) {
 		q, err := workqueue.Open[string](p.Node, name, workqueue.Config{Concurrency: 1, Rate: workqueue.Rate{Starts: 1, Per: per, Burst: 1}})
@@ -125,7 +125,10 @@ func useRate(name string) program {
 		work(p, q, 2, func(ctx context.Context, t *workqueue.Task[string]) error {
 			now := time.Now().UnixNano()
 			gap := time.Duration(now - last.Swap(now)).Abs()
-			p.check("rate", gap > per*2/3, "task %s starts %v after the last", t.ID, gap) // a slow link delays a start
+			// Rate spaces claims, so a late start is closer to the next one: see docs/queue-rules.md. With a
+			// Concurrency of 1, three starts still enclose two claims.
+			twoGaps := gap + time.Duration(lastGap.Swap(int64(gap)))
+			p.check("rate", gap > per*2/3 || p.disturbed.Load() && twoGaps >= per, "task %s starts %v after the last", t.ID, gap) // a slow link delays a start
 			return printer.use(ctx, p, 0, workTime)
 		})
 		return func(ctx context.Context, c *call) error {

@@ -28,7 +28,12 @@ func useRevocations(name string) program {
 	return func(p *process) (step, error) {
 		return func(ctx context.Context, c *call) error {
 			mutex := p.Mutex(name + "/" + c.id)
-			h, err := mutex.Lock(ctx, lock.WithMaxHold(3*time.Second))
+			const maxHold = 3 * time.Second
+			asked := time.Now()
+			h, err := mutex.Lock(ctx, lock.WithMaxHold(maxHold))
+			if errors.Is(err, lock.ErrRevoked) && time.Since(asked) >= maxHold {
+				return errNotYet // the grant took longer to arrive than the hold may last
+			}
 			if err != nil {
 				return err
 			}

@@ -55,6 +55,12 @@ func useServices(name string) program {
 			}
 			if err = cmp.Or(pause(ctx, workTime), p.frees(canary.Drain(ctx, "shutting down")), pause(ctx, workTime)); err == nil {
 				left, err := catalog.Lookup(ctx, name, service.Tag(c.id))
+				// The caller's list may lag: see "Faults" in docs/services.md.
+				for err == nil && len(left) > 0 && c.disturbed.Load() {
+					if err = pause(p.ctx, workTime); err == nil {
+						left, err = catalog.Lookup(p.ctx, name, service.Tag(c.id))
+					}
+				}
 				c.check("drained", err != nil || len(left) == 0, "%+v", left)
 			}
 			if err := errors.Join(err, p.frees(canary.Close(ctx))); err != nil {

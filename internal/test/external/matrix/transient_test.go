@@ -88,11 +88,15 @@ func (r *trial) run() {
 	for _, row := range r.rows {
 		// A node that is cut off has an old replica, and the other rows overrun the history of its watches.
 		row.allow(slices.Concat(timeouts, lostLeases, []error{consensus.ErrStale, consensus.ErrCompacted})...)
+		row.disturbed.Store(true)
 	}
 
 	r.injectFaults()
 
 	elapse(recoveryTime)
+	for _, row := range r.rows {
+		row.disturbed.Store(false)
+	}
 	for _, check := range checks {
 		check()
 	}

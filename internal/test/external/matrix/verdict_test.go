@@ -18,6 +18,7 @@ type verdict struct {
 	stamps     atomic.Int64
 	successes  atomic.Int64 // of steps
 	manyQueues bool         // the cluster has more queues than a report lists
+	disturbed  atomic.Bool  // transient faults delay commits and watches by seconds
 
 	mu           sync.Mutex
 	broken       map[string]string // the first evidence for each promise
