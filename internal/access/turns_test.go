@@ -45,7 +45,11 @@ func TestAPrefixRoleTakesTurnsAtTheKeysThatItMayWrite(t *testing.T) {
 				_, err := leader.Put(ctx, "config/mode", nil)
 				return errors.Join(err, readAndWrite(tx, "app/cold"))
 			}
-			return readAndWrite(tx, "app/hot")
+			err := readAndWrite(tx, "app/hot")
+			if err == nil && runs == 3 { // This run must lose too, because a caller that wins its races asks for no turn.
+				_, err = kv.MapOf[int](leader).Put(ctx, "app/hot", 0)
+			}
+			return err
 		}
 		var before int64
 		for i := range 22 {
