@@ -112,6 +112,8 @@ func TestABusyLeaderStaysWhenAllOtherDisksAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLoadedCluster(t, 3)
 		leader := c.Index(c.WaitLeader(t.Context()))
+		h, err := c.Node(3).Mutex("m").Lock(t.Context())
+		require.NoError(t, err)
 		slowSyncs(c.Disk((leader+1)%3), 400*time.Millisecond)
 		slowSyncs(c.Disk((leader+2)%3), 400*time.Millisecond)
 		for range 15 {
@@ -122,5 +124,6 @@ func TestABusyLeaderStaysWhenAllOtherDisksAreSlow(t *testing.T) {
 			put(t, c.Node(3), "k", "v")
 			require.Equal(t, leader, c.Index(c.WaitLeader(t.Context())))
 		}
+		require.True(t, h.Valid())
 	})
 }

@@ -14,19 +14,23 @@ import (
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
-func TestAPollGetsPastASilentVoterAlthoughTheNodeHasAReplicaByNow(t *testing.T) {
+func TestAPollGetsPastSilentVotersAlthoughTheNodeHasAReplicaByNow(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
-	for reached := range 2 {
+	for reached := range 4 {
 		synctest.Test(t, func(t *testing.T) {
-			c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
+			c := enginetest.New(t, 5, func(_ int, cfg *config.Config) { cfg.Pace, cfg.Voters = config.LAN, 5 })
 			defer c.Stop()
 			ctx, cancel := enginetest.Within(time.Minute)
 			defer cancel()
 			reader := c.Others(c.Leader())[0]
 			require.NoError(t, reader.Put(ctx, "k", "v"))
 			time.Sleep(5 * time.Second)
-			c.Net.Isolate(c.Others(reader)[1-reached].Addr)
+			for i, other := range c.Others(reader) {
+				if i != reached {
+					c.Net.Isolate(other.Addr)
+				}
+			}
 			seen, err := reader.Engine.Client().Poll(ctx, &command.Query{Kind: command.QueryVersion}, protocol.Staleness{MaxAge: time.Minute})
 			require.NoError(t, err)
 			require.False(t, seen.TooOld)
