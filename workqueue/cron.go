@@ -19,7 +19,7 @@ import (
 // nodes call it: the ledger has the last tick taken. It registers the schedule and returns;
 // from then on this node submits what is due until it is left or closed, or the schedule is
 // removed with [Queue.RemoveCron]. Every node that is to stand in for the others calls it. The
-// first tick is the first one after the first registration.
+// first tick is the first one after the first registration. A restore can drop or repeat the ticks since its backup.
 //
 // The latest call decides for the whole cluster. Nodes that gave another s, c or opts stand by for
 // as long as a node that gave the latest ones is alive, so a deploy and its rollback both take

@@ -2,8 +2,8 @@ package queuetype
 
 import "time"
 
-// Rate bounds how often the tasks of a queue are started, further attempts included, in the
-// whole cluster: in any time t at most Burst + Starts*t/Per.
+// Rate bounds how often the tasks of a queue are claimed, further attempts included, in the whole cluster: in any time t
+// at most Burst + Starts*t/Per. A handler starts when its claim arrives, so a slow disk or link can bring two starts closer.
 type Rate struct {
 	Starts int           // 0 sets no limit, and workqueue.Unlimited lifts one
 	Per    time.Duration // default 1 s
