@@ -115,7 +115,7 @@ func useProgress(name string) program {
 
 func useRate(name string) program {
 	const per = 10 * time.Second
-	var last, lastGap atomic.Int64
+	var last, shortfall atomic.Int64
 	var printer resource
 	return func(p *process) (step, error) {
 		q, err := workqueue.Open[string](p.Node, name, workqueue.Config{Concurrency: 1, Rate: workqueue.Rate{Starts: 1, Per: per, Burst: 1}})
@@ -126,9 +126,10 @@ func useRate(name string) program {
 			now := time.Now().UnixNano()
 			gap := time.Duration(now - last.Swap(now)).Abs()
 			// Rate spaces claims, so a late start is closer to the next one: see docs/queue-rules.md. With a
-			// Concurrency of 1, three starts still enclose two claims.
-			twoGaps := gap + time.Duration(lastGap.Swap(int64(gap)))
-			p.check("rate", gap > per*2/3 || p.disturbed.Load() && twoGaps >= per, "task %s starts %v after the last", t.ID, gap) // a slow link delays a start
+			// Concurrency of 1, a series of starts can gain at most one period that way.
+			gained := max(0, time.Duration(shortfall.Load())+per-gap)
+			shortfall.Store(int64(gained))
+			p.check("rate", gap > per*2/3 || p.disturbed.Load() && gained <= per, "task %s starts %v after the last", t.ID, gap) // a slow link delays a start
 			return printer.use(ctx, p, 0, workTime)
 		})
 		return func(ctx context.Context, c *call) error {
