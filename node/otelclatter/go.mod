@@ -3,7 +3,7 @@ module github.com/clatter-go/clatter/node/otelclatter
 go 1.26.0
 
 require (
-	github.com/clatter-go/clatter v0.0.0-20270101205133-7ab59d306d77
+	github.com/clatter-go/clatter v0.0.0-20270102070647-f0f2fc19fb9f
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/metric v1.48.0
