@@ -43,9 +43,6 @@ var homes = map[string][]string{
 	"go.uber.org/goleak":                {"internal/test/kit/leaktest"}, // tests only
 	"pgregory.net/rapid":                nil,
 	"github.com/anishathalye/porcupine": {"internal/history"},
-
-	// Not its root package, which sets GOMEMLIMIT.
-	"github.com/KimMachineGun/automemlimit/memlimit": {"node/internal/memwatch"},
 }
 
 func TestLibrariesStayInTheirRooms(t *testing.T) {

@@ -1,12 +1,11 @@
 package memwatch
 
 import (
+	"os"
+	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
-
-	// Importing the module's root package would set GOMEMLIMIT for the whole program.
-	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 const (
@@ -27,11 +26,12 @@ func (h *Host) Limits() (container, goLimit int64) {
 	r := h.last.Load()
 	if r == nil || time.Since(r.at) >= rereadAfter {
 		r = &reading{at: time.Now()}
-		if n, err := memlimit.FromCgroup(); err == nil && n < noLimit {
-			r.container = int64(n)
+		if runtime.GOOS == "linux" {
+			r.container = cgroupLimit(os.DirFS("/"))
 		}
 		h.last.Store(r)
 	}
+
 	if n := debug.SetMemoryLimit(-1); n < noLimit {
 		goLimit = n
 	}
