@@ -30,7 +30,7 @@ type OpKind uint8
 // The operations. Those up to OpLook change nothing and are not counted.
 const (
 	OpRead OpKind = iota + 1
-	OpLook        // Open, List, Stat, Size
+	OpLook        // Open, List, Stat, Size, Uncache
 	OpWrite
 	OpSync
 	OpResize // Truncate, Preallocate
@@ -59,6 +59,7 @@ type Mem struct {
 	room  int64          // bytes that all files together may have
 	fault func(Op) error // asked before each operation; nil asks nobody
 	lies  bool           // syncs succeed and make nothing durable
+	stale bool           // see ExposeStaleBlocks
 
 	volatile bool // see NewVolatile
 }

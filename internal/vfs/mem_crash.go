@@ -108,5 +108,6 @@ func (i *inode) crash(survives func() bool) {
 		}
 	}
 	clear(i.dirty)
+	clear(i.failed)
 	i.size, i.bytes = i.safeSize, slices.Clone(i.safe)
 }

@@ -17,6 +17,9 @@ type inode struct {
 	safeSize int64 // what a loss of power leaves, unless a sector beyond it survives
 	safe     []byte
 
+	written []bool                 // by sector: it has reached the disk, and is not only reserved
+	failed  map[int64]failedSector // sectors whose sync has failed, while they are cached
+
 	pages *pages // in a volatile Mem, in the place of bytes and safe
 }
 
@@ -48,11 +51,12 @@ func (i *inode) resize(size int64) {
 		i.touch(size, cut)
 		clear(i.bytes[size:]) // a later extension must find zeros there
 		i.bytes = i.bytes[:size]
+		i.freeSectors(size)
 	}
 	i.size = size
 }
 
-// sync makes everything durable.
+// sync makes the size and the dirty sectors durable.
 func (i *inode) sync() {
 	i.safeSize = i.size
 	for s := range i.dirty {
@@ -62,13 +66,16 @@ func (i *inode) sync() {
 	i.safe = i.safe[:min(int64(len(i.safe)), i.size)]
 }
 
-// keep makes one sector durable.
+// keep makes one sector durable, unless its cached page loses all writes.
 func (i *inode) keep(sector int64) {
 	from := sector * SectorBytes
 	to := min(from+SectorBytes, i.size)
-	if to <= from {
+	if to <= from || i.failed[sector] == losesWrites {
 		return
 	}
+	i.markWritten(sector)
+	delete(i.failed, sector)
+
 	i.safeSize = max(i.safeSize, to)
 	i.safe = i.extend(i.safe, to)
 	n := 0
@@ -158,7 +165,7 @@ func (f *memFile) WriteAt(b []byte, at int64) (n int, err error) {
 }
 
 // Sync makes the bytes durable. If a fault says no, they are lost for good, though
-// readers still see them: the pages count as clean from then on.
+// readers still see them: the pages count as clean from then on. See failSync.
 func (f *memFile) Sync() error {
 	reached := false
 	err := f.do(OpSync, func() error {
@@ -173,7 +180,7 @@ func (f *memFile) Sync() error {
 	alive := f.life == f.mem.life && f.mem.count < f.mem.halt
 	// Only a fault has this effect: without power, or on a closed file, nothing was tried.
 	if err != nil && !reached && alive && !f.closed.Load() {
-		clear(f.ino.dirty)
+		f.ino.failSync(f.mem.stale)
 	}
 	return err
 }

@@ -93,8 +93,8 @@ func (osFS) Stat(name string) (Info, error) {
 
 func (osFS) Lock(name string) (io.Closer, error) { return lockFile(name) }
 
-// osFile takes ReadAt, WriteAt, Truncate and Close as they are. Sync and
-// Preallocate differ by system.
+// osFile takes ReadAt, WriteAt, Truncate and Close as they are. Sync,
+// Preallocate, ReadDisk and Uncache differ by system.
 type osFile struct{ *os.File }
 
 func (f osFile) Size() (int64, error) {

@@ -2,8 +2,11 @@ package vfs
 
 import (
 	"errors"
+	"io"
 	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Sync is fdatasync: the size is made durable with the bytes, the times are not. As the log writes
@@ -22,6 +25,40 @@ func (f osFile) Preallocate(bytes int64) error {
 		return f.fill(bytes)
 	}
 	return f.pathError("fallocate", err)
+}
+
+// ReadDisk uses direct I/O, which leaves the cached pages as they are. Where the file system does not
+// support that, or b is not aligned for it, ReadDisk has to drop them.
+func (f osFile) ReadDisk(b []byte, at int64) (n int, err error) {
+	err = f.retry(func(fd int) error {
+		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+		if err == nil {
+			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags|unix.O_DIRECT)
+		}
+		if err != nil {
+			return errors.ErrUnsupported
+		}
+
+		n, err = unix.Pread(fd, b, at)
+		_, restoreErr := unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
+		return errors.Join(err, restoreErr)
+	})
+
+	switch {
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.EINVAL):
+		f.Uncache()
+		return f.ReadAt(b, at)
+	case err != nil:
+		return 0, f.pathError("read", err)
+	case n < len(b):
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// Uncache ignores errors, because a system that refuses the advice is still usable.
+func (f osFile) Uncache() {
+	_ = f.retry(func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) })
 }
 
 // retry repeats a call that a signal interrupted, as package os does for its own.

@@ -103,7 +103,7 @@ func (r retryFS) Stat(name string) (Info, error) {
 	return retried(r.wait, takesNoSpace, func() (Info, error) { return r.FS.Stat(name) })
 }
 
-// retryFile leaves Sync and Close as they are.
+// retryFile leaves Sync, ReadDisk, Uncache and Close as they are.
 type retryFile struct {
 	File
 	wait retrier

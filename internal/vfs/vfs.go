@@ -23,6 +23,10 @@
 // errors.Is(err, fs.ErrNotExist) and the like, [IsShortage] and [ErrLocked]. After an error
 // of Sync the bytes written before it may be lost although a later Sync succeeds
 // (Linux marks the pages clean), so the caller must not trust the file any more.
+//
+// Those pages outlive the process, and on recent ext4 they also lose what is written to them later.
+// A process that writes to a file of an earlier one must therefore first call [Repair] if it needs
+// the contents, and [File.Uncache] if it overwrites them.
 package vfs
 
 import (
@@ -83,6 +87,12 @@ type File interface {
 	// their room: on file systems that overwrite in place, writing them cannot meet a
 	// full disk. It never shortens.
 	Preallocate(bytes int64) error
+	// ReadDisk is ReadAt past the system's cache, where that is possible. The file must be
+	// synced, and nothing else may use it during the call.
+	ReadDisk(b []byte, at int64) (int, error)
+	// Uncache drops the file's clean pages from the system's cache, where that is possible.
+	// Bytes whose sync has failed are then gone, and reads return what the disk holds.
+	Uncache()
 	// Size returns the bytes of the file.
 	Size() (int64, error)
 	io.Closer
@@ -150,6 +160,8 @@ func writeSynced(fsys FS, name string, data []byte) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
+	f.Uncache() // an earlier write may have failed without removing the file
 	if _, err := f.WriteAt(data, 0); err != nil {
 		return err
 	}

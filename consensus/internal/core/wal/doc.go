@@ -12,7 +12,7 @@
 //	snapshot  head | chunk | chunk | ... | footer
 //
 // The form of the files is in frame.go, record.go, segment.go and snapshot.go, what a
-// start makes of them in open.go, and what raft reads in index.go and storage.go.
+// start makes of them in open.go and settle.go, and what raft reads in index.go and storage.go.
 //
 // # Invariants
 //
@@ -52,7 +52,7 @@
 //
 // The first error of a write or a sync poisons the log: every later append returns
 // [ErrPoisoned], because after a failed fsync nobody knows what the disk holds. Only
-// opening the log again, which reads everything back, ends that. A full disk is a
+// opening the log again, which repairs the last write, ends that. A full disk is a
 // [FullError], not poison: it is met while a segment is reserved or, where nothing is
 // overwritten in place, while a frame is written. Nothing of the append counts then, and
 // the same one succeeds once there is room. Any other shortage ([vfs.IsShortage]) is treated

@@ -3,6 +3,9 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"github.com/clatter-go/clatter/internal/vfs"
 )
@@ -59,3 +62,13 @@ func (e *FullError) Error() string {
 
 // Unwrap returns the error of the operating system.
 func (e *FullError) Unwrap() error { return e.Err }
+
+// withoutOldName removes a segment's former name from an error. An open file keeps the name under which
+// it was created or recycled, although that no longer exists.
+func withoutOldName(err error) error {
+	e, ok := err.(*fs.PathError)
+	if ok && (filepath.Base(e.Path) == segmentTmp || filepath.Ext(e.Path) == spareSuffix || isSegment(e.Path)) {
+		return os.NewSyscallError(e.Op, e.Err)
+	}
+	return err
+}

@@ -254,7 +254,7 @@ func (l *Log) poison(what, path string, cause error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.broken == nil {
-		l.broken = fmt.Errorf("%s %s: %w: %w", what, path, cause, ErrPoisoned)
+		l.broken = fmt.Errorf("%s %s: %w: %w", what, path, withoutOldName(cause), ErrPoisoned)
 	}
 	return l.broken
 }
@@ -357,7 +357,7 @@ func (l *Log) reserve(s *segment) (string, error) {
 	}
 	l.discard(s, tmp)
 	s.file = sp.file
-	return sp.path, blank(sp.file, 0, s.size)
+	return sp.path, s.reset()
 }
 
 // takeSpare hands out a recycled segment: it has its blocks already, so beginning the

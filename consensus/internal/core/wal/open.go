@@ -110,6 +110,7 @@ func Open(opts Options) (*Log, error) {
 //
 //	a part of the last frame           filled with zeros: it was never acknowledged
 //	the last frame, whole              written again and synced: it may have been acknowledged
+//	pages whose sync has failed        written again: see settle
 //	*.tmp                              removed: files in the making
 //	*.spare                            kept, as far as they fit: retired segments
 //	a snapshot that nothing names      removed: its marker had to follow, or a newer one did
@@ -133,7 +134,7 @@ func (l *Log) load() error {
 	}
 	var end lastFrame
 	for i, name := range logs {
-		if end, err = l.replay(name, i == len(logs)-1); err != nil {
+		if end, err = l.replay(name, i == len(logs)-1, end.data); err != nil {
 			return err
 		}
 	}
@@ -158,20 +159,23 @@ func (l *Log) load() error {
 // lastFrame is what the last segment ends with.
 type lastFrame struct {
 	seg  *segment
+	data []byte // the whole file, as it was verified
 	off  int64
 	torn int64 // what follows up to there is a torn frame; 0 for none
 }
 
-// replay verifies a segment and takes its records in.
-func (l *Log) replay(name string, last bool) (end lastFrame, err error) {
+// replay verifies a segment and takes its records in. It reads into buf if that is large enough.
+func (l *Log) replay(name string, last bool, buf []byte) (end lastFrame, err error) {
 	path := l.opts.path(name)
-	s, b, err := l.readSegment(name)
+	s, data, err := l.readSegment(name, buf)
 	if err != nil {
 		return end, err
 	}
 	l.segs = append(l.segs, s)
 	s.end = segmentHead
-	end = lastFrame{seg: s, off: segmentHead}
+	end = lastFrame{seg: s, data: data, off: segmentHead}
+
+	b := data[:s.room()]
 	damaged := func(reason string) error { return &CorruptError{File: path, Offset: s.end, Reason: reason} }
 	for !allZero(b[s.end:]) {
 		f, ok := parseHead(b[s.end:], s.salt)
@@ -196,6 +200,9 @@ func (l *Log) replay(name string, last bool) (end lastFrame, err error) {
 		if reason := l.take(payload, place); reason != "" {
 			return end, damaged(reason)
 		}
+		if last {
+			mask(payload, s.salt, f.key) // settle needs the bytes as they are stored
+		}
 		l.chain, end.off = f.sum, s.end
 		s.end += int64(f.bytes())
 	}
@@ -209,17 +216,17 @@ func (l *Log) replay(name string, last bool) (end lastFrame, err error) {
 }
 
 // readSegment reads a whole file and checks that it is the next of the log.
-func (l *Log) readSegment(name string) (*segment, []byte, error) {
+func (l *Log) readSegment(name string, buf []byte) (*segment, []byte, error) {
 	path := l.opts.path(name)
 	file, err := l.opts.FS.Open(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	s, b, err := l.verifySegment(file, name)
+	s, b, err := l.verifySegment(file, name, buf)
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}
-	s.file = file
+	s.file, s.inherited = file, true
 	if len(l.segs) == 0 { // older ones were compacted, so its head is where the chain begins
 		l.chain = s.chain
 	}
@@ -230,10 +237,10 @@ func (l *Log) readSegment(name string) (*segment, []byte, error) {
 	return s, b, nil
 }
 
-// verifySegment returns the head of a file, once it is known to be whole, and the bytes
-// up to its tail. Only a verified head says how much memory the rest takes: whatever else
+// verifySegment returns the head of a file, once it is known to be whole, and all its
+// bytes. Only a verified head says how much memory the rest takes: whatever else
 // has the name of a segment may be of any size.
-func (l *Log) verifySegment(file vfs.File, name string) (*segment, []byte, error) {
+func (l *Log) verifySegment(file vfs.File, name string, buf []byte) (*segment, []byte, error) {
 	size, err := file.Size()
 	if err != nil {
 		return nil, nil, err
@@ -249,11 +256,15 @@ func (l *Log) verifySegment(file vfs.File, name string) (*segment, []byte, error
 	if err := l.follows(s, name, size); err != nil {
 		return nil, nil, err
 	}
-	b := make([]byte, size)
-	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
-		return nil, nil, err
+
+	if int64(cap(buf)) < size {
+		buf = make([]byte, size)
 	}
-	return s, b[:s.room()], s.parseTail(b)
+	b := buf[:size]
+	if n, err := file.ReadAt(b, 0); n < len(b) {
+		return nil, nil, fmt.Errorf("read %s: %w", s.path, err)
+	}
+	return s, b, s.parseTail(b)
 }
 
 // follows checks what the head of s says against what was read so far.
@@ -339,43 +350,6 @@ func (l *Log) connect() error {
 	// A commit index that came alone may have been lost, but a snapshot holds only what
 	// was committed, and raft refuses to start behind its own snapshot.
 	l.hard.commit = max(l.hard.commit, l.mark.index)
-	return nil
-}
-
-// settle makes durable what was read. The process before may have died between the
-// write of the last frame and its sync, or its sync may have failed, which leaves pages
-// that count as clean: so the frame is written again before anybody relies on it.
-func (l *Log) settle(end *lastFrame) error {
-	s := end.seg
-	if end.torn > s.end {
-		l.opts.Logger.Warn("wal: removed a torn frame that was never acknowledged", "file", s.path, "offset", s.end, "bytes", end.torn-s.end)
-		if err := blank(s.file, s.end, end.torn); err != nil {
-			return fmt.Errorf("remove the torn frame at the end of %s: %w", s.path, err)
-		}
-	}
-	b := make([]byte, s.end-end.off)
-	_, err := s.file.ReadAt(b, end.off)
-	if err == nil || errors.Is(err, io.EOF) {
-		_, err = s.file.WriteAt(b, end.off)
-	}
-	if err != nil {
-		return fmt.Errorf("write the last frame of %s again: %w", s.path, err)
-	}
-	if err := s.file.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", s.path, err)
-	}
-	// A process may have been killed before the name of the next segment was durable: that
-	// comes first here, too, or a loss of power would look as if the file had been removed.
-	if err := l.opts.FS.SyncDir(l.opts.Dir); err != nil {
-		return err
-	}
-	for _, s := range l.segs[:len(l.segs)-1] {
-		if !s.ended {
-			if err := s.finish(); err != nil {
-				return fmt.Errorf("end %s: %w", s.path, err)
-			}
-		}
-	}
 	return nil
 }
 

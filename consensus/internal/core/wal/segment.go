@@ -50,6 +50,8 @@ type segment struct {
 	fresh bool   // nothing before it is part of the log any more
 	ended bool   // its tail says that there is a next one
 
+	inherited bool // an earlier process has written it, and those writes may have failed
+
 	end    int64 // where the next frame goes; the log's mu guards it
 	primed int64 // up to there the file needs no zeros: see prime
 	soiled int64 // a write that found no room may have left something between end and there; 0 if none has
@@ -91,9 +93,14 @@ func (s *segment) prime(n int) error {
 		return nil
 	}
 	s.primed = min(from+primeBytes, s.room())
-	// Page by page, or Linux caches them in large folios, and each small write walks all of one.
-	for page := int64(len(zeros)); from < s.primed; {
-		to := min((from/page+1)*page, s.primed)
+	return s.zeroPages(from, s.primed)
+}
+
+// zeroPages writes zeros page by page. Otherwise Linux caches them in large folios, and each small
+// write walks all of one.
+func (s *segment) zeroPages(from, end int64) error {
+	for page := int64(len(zeros)); from < end; {
+		to := min((from/page+1)*page, end)
 		if _, err := s.file.WriteAt(zeros[:to-from], from); err != nil {
 			return err
 		}
@@ -102,9 +109,22 @@ func (s *segment) prime(n int) error {
 	return nil
 }
 
+// reset fills the file of an earlier process with zeros, trusting neither its cached pages nor its blocks.
+func (s *segment) reset() error {
+	s.file.Uncache()
+	return s.zeroPages(0, s.size)
+}
+
 // empty fills the file with zeros. It is synced here, or the append that uses it would wait for all
 // of them.
 func (s *segment) empty() error {
+	if s.inherited {
+		if err := s.reset(); err != nil {
+			return err
+		}
+		return s.file.Sync()
+	}
+
 	if err := blank(s.file, 0, s.end); err != nil {
 		return err
 	}
