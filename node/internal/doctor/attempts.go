@@ -110,7 +110,8 @@ func (e *examination) checkLostTogether(queue string, a attempts) {
 func (e *examination) checkFailing(queue string, a attempts) {
 	switch {
 	case a.hungWorkers > 0: // retries do not help, but take further workers
-		e.reportOn(a.subject, Warning, "queue_workers_hung", "The log there names such a worker and its task. Restart the workers, and fix the handler. "+
+		e.reportOn(a.subject, Warning, "queue_workers_hung", "The log there names such a worker and its task. "+
+			"If that task was cancelled, give its handler ten minutes to finish. Otherwise restart the workers, and fix the handler. "+
 			"Update a Python or Node.js client of 0.5.0 or older, because it never replaces a hung handler.",
 			"Queue %s has %s stuck in a handler whose attempt has ended, on %s. Such a worker takes no further task.",
 			display.Quote(queue), display.Count(a.hungWorkers, "API worker"), strings.Join(a.hungOn[:min(len(a.hungOn), maxRepeats)], ", "))
