@@ -64,6 +64,7 @@ type Dir struct {
 	mu          sync.Mutex
 	record      Record
 	block       []byte       // known to be durable after the record, or nil
+	syncErr     error        // of the first failed sync of signed
 	checkpoints []Checkpoint // oldest first
 }
 

@@ -122,7 +122,8 @@ func (d *Dir) openRecord(key ed25519.PublicKey) error {
 	}
 	file, err := vfs.ReadFile(d.fs, d.Path(signedFile))
 	if err == nil && len(file) == firstRecordSize {
-		err = vfs.WriteFile(d.fs, d.Path(signedFile), d.record.encode())
+		file = d.record.encode()
+		err = vfs.WriteFile(d.fs, d.Path(signedFile), file)
 	}
 	if err != nil {
 		return err
@@ -130,8 +131,11 @@ func (d *Dir) openRecord(key ed25519.PublicKey) error {
 	if d.signed, err = d.fs.Open(d.Path(signedFile)); err != nil {
 		return err
 	}
-	// A killed process may have left the record unsynced, and its votes are about to be sent.
-	return d.signed.Sync()
+
+	// The record's votes are about to be sent, and its last sync may have failed or never happened.
+	copy(file, d.record.encode()) // the cache may have lost it since it was verified
+	_, err = vfs.Repair(d.signed, file)
+	return err
 }
 
 var errOutdated = fmt.Errorf("%w: another replica holds a later vote by this key, so the directory is the wrong one, was emptied or was restored from a copy, or the key is in use elsewhere; %s", ErrSigningRecord, replaceAdvice)
@@ -166,7 +170,7 @@ func (d *Dir) SetRecordAndBlock(r Record, block []byte) error {
 		return err
 	}
 	if r.Lock.State != Unlocked {
-		if err := d.signed.Sync(); err != nil {
+		if err := d.syncRecord(); err != nil {
 			return err
 		}
 	}
@@ -182,11 +186,21 @@ func (d *Dir) writeRecord(r Record) error {
 	if _, err := d.signed.WriteAt(r.encode(), 0); err != nil {
 		return err
 	}
-	if err := d.signed.Sync(); err != nil {
+	if err := d.syncRecord(); err != nil {
 		return err
 	}
 	d.record = r
 	return nil
+}
+
+// syncRecord keeps returning its first error, because a later sync can succeed without storing anything.
+// It requires d.mu.
+func (d *Dir) syncRecord() error {
+	err := d.signed.Sync()
+	if d.syncErr == nil {
+		d.syncErr = err
+	}
+	return d.syncErr
 }
 
 // LockedBlock returns the last stored block, or nil. It may be torn or only

@@ -3,6 +3,7 @@ package datadir
 import (
 	"bytes"
 	"os"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -76,5 +77,45 @@ func TestABlockIsDurableBeforeTheLockOnItIsWritten(t *testing.T) {
 			assert.Equal(t, block, d.LockedBlock())
 			assert.Equal(t, test.syncs, len(log.synced))
 		})
+	}
+}
+
+func TestVotesAfterADiskErrorAndARestartSurviveAReboot(t *testing.T) {
+	block := bytes.Repeat([]byte("block"), 2000)
+	for _, lockAfterwards := range []bool{false, true} {
+		mem := vfs.NewMem()
+		d := &Dir{path: "replica", fs: mem}
+		require.NoError(t, mem.MkdirAll(d.path))
+		require.NoError(t, vfs.WriteFile(mem, d.Path(identityFile), formatLine()))
+		require.NoError(t, vfs.WriteFile(mem, d.Path(signedFile), Record{}.encode()))
+		restart := func() {
+			d = &Dir{path: d.path, fs: mem}
+			require.NoError(t, d.readRecord())
+			require.NoError(t, d.openRecord(nil))
+		}
+		restart()
+
+		mem.Fault(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync {
+				return syscall.EIO
+			}
+			return nil
+		})
+		prevote, precommit := Record{Height: 5, Step: 2}, Record{Height: 5, Step: 3, Lock: Lock{State: Locked}}
+		require.ErrorIs(t, d.SetRecordAndBlock(prevote, block), syscall.EIO)
+		mem.Fault(nil)
+		require.ErrorIs(t, d.SetRecordAndBlock(precommit, block), syscall.EIO, "the same process must not lock")
+
+		restart()
+		require.Equal(t, prevote, d.Record(), "this vote is now sent")
+		if lockAfterwards {
+			require.NoError(t, d.SetRecordAndBlock(precommit, block))
+		}
+		want := d.Record()
+
+		mem.Crash()
+		restart()
+		assert.Equal(t, want, d.Record())
+		assert.True(t, bytes.Equal(block, d.LockedBlock()), "the block is lost")
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	dbm "github.com/cometbft/cometbft-db"
 	"github.com/cometbft/cometbft/config"
 	"github.com/cometbft/cometbft/consensus"
 	cstypes "github.com/cometbft/cometbft/consensus/types"
@@ -86,7 +85,7 @@ func openChain(ctx context.Context, e *Engine) (_ *chain, err error) {
 
 func (c *chain) openStores() error {
 	e := c.engine
-	db, err := dbm.NewGoLevelDB("blocks", e.dir.Path(""))
+	db, err := openBlockDB(e.dir.Path(blocksDir), e.fail)
 	if err != nil {
 		return fmt.Errorf("open the block store: %w; fix the cause, and start the replica on the same directory", err)
 	}

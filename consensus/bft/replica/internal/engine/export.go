@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	dbm "github.com/cometbft/cometbft-db"
 	"github.com/cometbft/cometbft/store"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/app"
@@ -76,7 +75,7 @@ func replay(ctx context.Context, dir *datadir.Dir, state *app.App, height uint64
 	if _, err := os.Stat(dir.Path(blocksDir)); err != nil {
 		return err
 	}
-	db, err := dbm.NewGoLevelDB("blocks", dir.Path(""))
+	db, err := openBlockDB(dir.Path(blocksDir), func(error) {}) // only a compaction writes, and the export does not need it
 	if err != nil {
 		return fmt.Errorf("open the block store: %w", err)
 	}

@@ -58,6 +58,7 @@ func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 }
 
 // findMark looks for the end of a height, and cuts the log at a torn or damaged record.
+// The files that it reads are durable afterwards.
 func findMark(dir *datadir.Dir, height int64, log *slog.Logger) (found bool, err error) {
 	full, err := fullWALFiles(dir)
 	if err != nil { // not found would discard the log
@@ -65,9 +66,13 @@ func findMark(dir *datadir.Dir, height int64, log *slog.Logger) (found bool, err
 	}
 	for _, path := range slices.Backward(append(full, walPath(dir))) {
 		file, err := os.ReadFile(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
 			return false, err
 		}
+
 		intact := scanWAL(file, func(m consensus.WALMessage) { found = found || endsHeight(m, height) })
 		if intact < len(file) {
 			log.Warn("cutting the write-ahead log at a damaged record; unless the replica crashed, check the disk", "file", path, "lost_bytes", len(file)-intact)
@@ -75,11 +80,26 @@ func findMark(dir *datadir.Dir, height int64, log *slog.Logger) (found bool, err
 				return false, err
 			}
 		}
+		if err := repairWAL(path, file[:intact]); err != nil {
+			return false, err
+		}
+
 		if found {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// repairWAL makes a file safe to append to, even if its last sync has failed.
+func repairWAL(path string, contents []byte) error {
+	f, err := vfs.OS().Open(path)
+	if err != nil {
+		return err
+	}
+
+	_, err = vfs.Repair(f, contents)
+	return errors.Join(err, f.Close())
 }
 
 // scanWAL visits the records before the first damaged one, and returns their size.
