@@ -89,6 +89,7 @@ func (f *memFile) Uncache() {
 				continue
 			}
 
+			f.ino.bytes = f.ino.extend(f.ino.bytes, min((sector+1)*SectorBytes, f.ino.size))
 			cached := sectorOf(f.ino.bytes, sector)
 			clear(cached)
 			copy(cached, sectorOf(f.ino.safe, sector))

@@ -72,6 +72,12 @@ func requireSurvivesReboot(t *testing.T, mem *vfs.Mem, l *Log, msg string) {
 	want := contentOf(t, l)
 	mem.Crash()
 
+	for _, s := range l.segs[:len(l.segs)-1] { // Open would write a missing tail in silence
+		stored, err := vfs.ReadFile(mem, s.path)
+		require.NoError(t, err, msg)
+		require.Equal(t, s.tail(), stored[s.room():], msg)
+	}
+
 	l, err := Open(l.opts)
 	require.NoError(t, err, msg)
 	require.Equal(t, want, contentOf(t, l), msg)
