@@ -17,9 +17,10 @@ func fits(b []byte, t reflect.Type) error {
 	return w.fit(shapeOf(t))
 }
 
-// shape says where a type has numbers, so that no value has to ask reflect for fields and methods.
+// shape says where a type has numbers and fields, so that no value has to ask reflect for fields and methods.
 // Whatever is nil has room for everything.
 type shape struct {
+	of        reflect.Type
 	number    reflect.Type      // the type itself, if it is one
 	least     int64             // from here
 	most      uint64            // to here it has every integer
@@ -50,7 +51,7 @@ func (seen shaping) of(t reflect.Type) *shape {
 	if s, begun := seen[t]; begun || t == nil || way(t, 1) >= 0 {
 		return s
 	}
-	s := &shape{}
+	s := &shape{of: t}
 	seen[t] = s
 	switch kind := t.Kind(); {
 	case kind >= reflect.Int && kind <= reflect.Int64:

@@ -5,8 +5,10 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
 // hasRegisteredCodec reports whether the program has given msgpack.Register a function for t or for the
@@ -19,7 +21,25 @@ func hasRegisteredCodec(t reflect.Type) (found bool) {
 	return msgpack.NewEncoder(&spy).Encode(zero) != nil || msgpack.NewDecoder(&spy).Decode(zero) != nil || spy.foreign
 }
 
-// callerSpy is a buffer that notes whether code outside msgpack has used it.
+var registeredDecoders sync.Map // a bool for each reflect.Type
+
+// hasRegisteredDecoder reports whether the program has given msgpack.Register a decoder for t or *t.
+// The types of fields and elements do not count, because it decodes only an empty map.
+func hasRegisteredDecoder(t reflect.Type) (found bool) {
+	if cached, ok := registeredDecoders.Load(t); ok {
+		return cached.(bool)
+	}
+	defer func() {
+		found = recover() != nil || found
+		registeredDecoders.Store(t, found)
+	}()
+
+	spy := callerSpy{Buffer: *bytes.NewBuffer([]byte{msgpcode.FixedMapLow})}
+	_ = msgpack.NewDecoder(&spy).Decode(reflect.New(reflect.PointerTo(t)).Interface()) // only the reader matters
+	return spy.foreign
+}
+
+// callerSpy is a buffer that notes whether code other than msgpack and the two functions above has used it.
 type callerSpy struct {
 	bytes.Buffer
 	foreign bool
@@ -37,5 +57,5 @@ func (s *callerSpy) note() {
 	for strings.HasPrefix(frame.Function, "github.com/vmihailenco/msgpack/") {
 		frame, _ = frames.Next()
 	}
-	s.foreign = s.foreign || !strings.HasSuffix(frame.Function, "/wire.hasRegisteredCodec")
+	s.foreign = s.foreign || !strings.Contains(frame.Function, "/wire.hasRegistered")
 }
