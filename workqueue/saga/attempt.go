@@ -62,6 +62,8 @@ func (s *Saga[T]) attempt(ctx context.Context, r *record) move {
 		m.changed = m.changed || unblocked
 		return m
 	}
+
+	s.warnOfUnknownFields(r)
 	return s.callStep(ctx, r, &state)
 }
 
@@ -220,8 +222,8 @@ func (s *Saga[T]) admit(r *record) (state T, blocked string) {
 	return state, ""
 }
 
-// skipNilUndos moves a run that is going back past the steps that have nothing to undo. admit has
-// made sure that this worker lacks no Undo that the run needs.
+// skipNilUndos moves a run that is going back past the steps that have nothing to undo, including those that
+// this worker lacks. admit has made sure that this worker lacks no Undo that the run needs.
 func (s *Saga[T]) skipNilUndos(r *record) (moved bool) {
 	for r.Undo && r.At >= 0 && s.steps[r.Steps[r.At]].Undo == nil {
 		r.advance()

@@ -137,15 +137,17 @@ func (r *record) errText() string {
 }
 
 // needs reports whether the run may still call step i, and whether it may have to call its Undo.
+// Once the run has passed a step or turned back, it needs that step only for its Undo.
 func (r *record) needs(i int) (step, undo bool) {
 	hasUndo := r.Undos&(1<<i) != 0
 	switch {
 	case r.Undo:
-		return i <= r.At, i <= r.At && hasUndo
+		undo = i <= r.At && hasUndo
+		return undo, undo
 	case r.At > r.Final:
 		return i >= r.At, false
 	}
-	return true, i <= r.Final && hasUndo
+	return i >= r.At || hasUndo, i <= r.Final && hasUndo
 }
 
 // blockedTick is how often the time that a run has been refused is committed.

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -22,7 +23,7 @@ type Config struct {
 	// Retain is how long a finished run is kept, and so how long Start recognizes its ID. The default is 1 h,
 	// and the minimum 1 s.
 	Retain time.Duration
-	// StuckAfter is how long workers may refuse a run, because they lack one of its steps or Undo functions
+	// StuckAfter is how long workers may refuse a run, because they lack a step or an Undo that it still needs
 	// or cannot decode its state, before it is [Stuck]. It should exceed the longest rolling deploy. The
 	// default is 1 h, and the minimum 1 min.
 	StuckAfter time.Duration
@@ -64,6 +65,7 @@ type Saga[T any] struct {
 
 	plan      plan // of a new run, without its deadline
 	overdraft overdraft
+	erasures  throttle.Log // keyed by the unknown fields of a state
 }
 
 // Run is a run as it was last committed.

@@ -3,7 +3,11 @@ package saga
 import (
 	"errors"
 	"fmt"
+	"reflect"
+	"strings"
+	"time"
 
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
 )
@@ -34,4 +38,20 @@ func decodeState[T any](b []byte) (state T, err error) {
 		return none, fmt.Errorf("decode the state as %T: %w", none, display.Error(err))
 	}
 	return state, nil
+}
+
+// warnOfUnknownFields logs the fields of a run's state that T lacks, because a successful call stores the
+// state without them. The state must have been decoded without an error.
+func (s *Saga[T]) warnOfUnknownFields(r *record) {
+	unknown := wire.UnknownFields(r.State, reflect.TypeFor[*T]())
+	if len(unknown) == 0 {
+		return
+	}
+
+	fields := display.Text(strings.Join(unknown, ", "))
+	if others, ok := s.erasures.Count(fields, time.Minute); ok {
+		kv.KeeperOf(s.store.keys).Logger().Warn("a saga's state has fields that this worker does not know; they are erased when the step succeeds",
+			"saga", s.store.name, "run", r.id, "step", r.step(), "fields", fields, "others", others,
+			"advice", "if runs still need these fields, deploy a state type that has them; a renamed field needs its old name in a msgpack tag")
+	}
 }

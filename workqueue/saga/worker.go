@@ -22,6 +22,10 @@ import (
 //
 // Handle also finds runs whose task has died, because one call kept crashing its nodes or it was
 // cancelled, and makes them [Stuck] within two minutes.
+//
+// A successful call erases the fields of the run's state that T lacks. Handle first logs up to eight of their
+// names, once a minute. It leaves out fields that hold only zero values, even behind a pointer or in a map,
+// and does not look into types that have their own decoder.
 func (s *Saga[T]) Handle(ctx context.Context, w workqueue.Workers) error {
 	sweeping, stop := context.WithCancel(ctx)
 	var sweeper sync.WaitGroup

@@ -1,0 +1,111 @@
+package saga_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/workqueue/saga"
+)
+
+func TestARollbackBlocksOnlyRunsThatStillNeedTheRemovedStep(t *testing.T) {
+	// The rollback removes n, which has no Undo, or x, which has one. w waits for a signal.
+	for name, c := range map[string]struct{ steps, failing, then, state, lacks string }{
+		"forward":             {steps: "anwb", then: "signal", state: "anwb"},
+		"failing later":       {steps: "anwf", then: "signal", state: "anw-f-w-a"},
+		"aborted":             {steps: "anw", then: "abort", state: "an-w-a"},
+		"aborted at the step": {steps: "anw", failing: "n", then: "abort", state: "a-a"},
+		"redriven forward":    {steps: "anF", failing: "F", then: "redrive", state: "anF"},
+		"redriven backward":   {steps: "anf", failing: "-f", then: "redrive", state: "an-f-a"},
+		"skipped back to it":  {steps: "anf", failing: "-f", then: "skip", state: "an-a"},
+		"forced back":         {steps: "anFw", then: "force", state: "anF-w-F-a"},
+		"not reached":         {steps: "awn", then: "signal", lacks: "n"},
+		"due":                 {steps: "anw", failing: "n", then: "signal", lacks: "n"},
+		"forward with Undo":   {steps: "axw", then: "signal", lacks: "x"},
+		"aborted with Undo":   {steps: "axw", then: "abort", lacks: "x"},
+		"redriven with Undo":  {steps: "axf", failing: "-f", then: "redrive", lacks: "x"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *node.Node) {
+				ctx := t.Context()
+				sc := script{hooks: map[string]hook{"f": returns(saga.Fail(errDown)), c.failing: returns(errDown)}}
+				deploy := func(letters string) *saga.Saga[string] {
+					steps := sc.steps(letters)
+					if i := strings.Index(letters, "w"); i >= 0 {
+						steps[i].Signal = saga.SignalRequired
+					}
+					if i := strings.Index(letters, "n"); i >= 0 {
+						steps[i].Attempts = 100
+					}
+					return open(t, n, steps...)
+				}
+
+				newer := deploy(c.steps)
+				stop := handle(t, newer, 1)
+				require.NoError(t, newer.Start(ctx, "o1", ""))
+				time.Sleep(2 * time.Second)
+				stop()
+
+				sc.on(c.failing, nil)
+				older := deploy(strings.NewReplacer("n", "", "x", "").Replace(c.steps))
+				handle(t, older, 1)
+				switch c.then {
+				case "signal":
+					require.NoError(t, older.Signal(ctx, "o1", "w", ""))
+				case "abort":
+					require.NoError(t, older.Abort(ctx, "o1", ""))
+				case "redrive":
+					require.NoError(t, older.Redrive(ctx, "o1"))
+				case "skip":
+					require.NoError(t, saga.Inspect(n).SkipUndo(ctx, "orders", "o1", "f"))
+				case "force":
+					require.NoError(t, saga.Inspect(n).ForceUndo(ctx, "orders", "o1", ""))
+				}
+				time.Sleep(10 * time.Second)
+
+				run, err := older.Get(ctx, "o1")
+				require.NoError(t, err)
+				if c.lacks != "" {
+					require.Contains(t, run.Err, `waiting for a worker that has step "`+c.lacks+`"`)
+					return
+				}
+				require.Empty(t, unfinished(t, older))
+				require.Equal(t, c.state, run.State)
+			})
+		})
+	}
+}
+
+func TestAWorkerWarnsBeforeItErasesAField(t *testing.T) {
+	type line struct{ Item, Coupon string }
+	type newOrder struct{ Lines []line }
+	type oldOrder struct{ Lines []struct{ Item string } }
+
+	synctest.Test(t, func(t *testing.T) {
+		var log logtest.Buffer
+		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })).Node(0)
+		newer := open(t, n, saga.Step[newOrder]{Name: "a", Do: nothing[newOrder]})
+		serve(t, n, saga.Step[oldOrder]{Name: "a", Do: nothing[oldOrder]})
+
+		execute(t, newer, "unset", newOrder{[]line{{Item: "mug"}}})
+		require.Zero(t, log.Count("erased"))
+
+		order := newOrder{[]line{{"mug", "SPRING"}}}
+		execute(t, newer, "o1", order)
+		execute(t, newer, "o2", order)
+		require.Equal(t, 1, log.Count("erased"))
+		require.Contains(t, log.String(), "saga=orders run=o1 step=a fields=Lines.Coupon others=0")
+
+		time.Sleep(time.Minute)
+		execute(t, newer, "o3", order)
+		require.Contains(t, log.String(), "run=o3 step=a fields=Lines.Coupon others=1")
+		require.NotContains(t, log.String(), "SPRING")
+	})
+}
