@@ -88,12 +88,12 @@ func (l *Log) Flush(log *slog.Logger) {
 	for _, one := range lines {
 		switch d := &one.first; {
 		case one.dropped > 0:
-			log.Warn("the oldest dead tasks were dropped at a limit", "queue", d.Queue, "limit", one.limit, "dropped", one.dropped, "advice", one.advice)
+			log.Warn("the oldest dead tasks were dropped at a limit", "queue", d.Queue, "limit", one.limit, "dropped", one.dropped, "advice", one.nextStep())
 		case one.limit != "":
-			log.Warn("dead tasks are near a limit, beyond which the oldest are dropped", "queue", d.Queue, "limit", one.limit, "advice", one.advice)
+			log.Warn("dead tasks are near a limit, beyond which the oldest are dropped", "queue", d.Queue, "limit", one.limit, "advice", one.nextStep())
 		default:
 			log.Warn("a task is dead", "queue", d.Queue, "task", d.Task, "attempt", d.Attempt, "err", d.Err, "cause", d.Cause, "others", one.others,
-				"advice", "fix the cause, then call Queue.Redrive or submit the task again")
+				"advice", one.nextStep())
 		}
 	}
 }
