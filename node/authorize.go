@@ -131,6 +131,10 @@ func (n *Node) openGate(cfg *Config, name string) (gate transport.Gate, enforces
 	return n.access, !cfg.NonVoter && n.access.Allows(n.access.Self(), permit.Vote), nil
 }
 
+// mayVote reports whether Config.NonVoter and Config.Authorize let this process become a voter. The engine decides
+// that once, at its start, so asking Authorize again could give a different answer.
+func (n *Node) mayVote() bool { return n.engine.LocalState().Standing().MayVote }
+
 // watchForPolicy lets a node without Authorize find out whether its cluster has a policy. Until it has
 // an engine, it trusts no peer in such a cluster.
 func (n *Node) watchForPolicy(engine *consensus.Engine) {

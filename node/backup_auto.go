@@ -61,7 +61,7 @@ func (n *Node) startBackups(cfg *Config, env seam.Env, keys [][]byte) {
 	n.backups = archive.Start(archive.Config{
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
 		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, Strict: b.Strict, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
-		RestoreManually: b.RestoreManually, NonVoter: cfg.NonVoter,
+		RestoreManually: b.RestoreManually, NonVoter: !n.mayVote(),
 		Cluster: n.cluster, Node: n.name, Secrets: n.secrets.Current, SpoolDir: diskPath(cfg, env),
 		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name),
 	})

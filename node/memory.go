@@ -12,7 +12,7 @@ import (
 
 // applyMemoryBytes starts to apply Config.MemoryBytes, if this node can become a voter.
 func (n *Node) applyMemoryBytes(cfg *Config) {
-	if cfg.MemoryBytes == 0 || cfg.NonVoter {
+	if cfg.MemoryBytes == 0 || !n.mayVote() {
 		return
 	}
 	setter := &memwatch.Setter{

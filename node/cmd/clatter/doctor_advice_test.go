@@ -59,6 +59,24 @@ func TestEmptyDirectoriesWaitForTheOldOnesOrForAnOperator(t *testing.T) {
 	})
 }
 
+func TestRestoreManuallyWithoutADirIsAdvisedAgainst(t *testing.T) {
+	testsize.Large(t)
+	onPlatform(t, func(p *platform) {
+		cfg := p.withStore(true)
+		cfg.Dir = ""
+		pods := p.ready(p.deploy(1, cfg)...)
+		p.ok(pods[0], "kv", "put", "k", "first")
+
+		p.start(p.stop(pods...)...)
+		require.Error(p, pods[0].Ready(p.within(20*time.Second)))
+		require.Regexp(p, "with Dir set to those.*remove Backups.RestoreManually", p.finding(pods[0], "restore").Action)
+
+		p.stop(pods...)[0].cfg.Backups.RestoreManually = false
+		p.ready(p.start(pods...)...)
+		require.Equal(p, "first", p.ok(pods[0], "kv", "get", "k"))
+	})
+}
+
 func TestOldDirectoriesLearnThatTheStoreHasTheNewerState(t *testing.T) {
 	onPlatform(t, func(p *platform) {
 		cfg := p.withStore(false)

@@ -91,6 +91,35 @@ func TestTheStoreDoesNotAffectTheReadinessOfOtherNodes(t *testing.T) {
 	}
 }
 
+func TestAStrictNodeNeedsTheStoreOnlyIfThePolicyLetItVoteAtItsStart(t *testing.T) {
+	for name, barredAtStart := range map[string]bool{"barred": true, "allowed": false} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(f *fleet) {
+				var barred atomic.Bool
+				barred.Store(barredAtStart)
+				f.cfg.Backups.Strict = true
+				f.cfg.Authorize = node.AuthorizeFunc(func(a node.Access) error {
+					if a.Action == node.ActionVote && a.Node == "new" && barred.Load() {
+						return errors.New("it is a worker")
+					}
+					return nil
+				})
+				n := f.joinWith(f.single(), &restrictedStore{Store: f.store, denied: "list"})
+
+				for range 2 {
+					if err := n.Ready(f.within(15 * time.Second)); barredAtStart {
+						require.NoError(f, err)
+					} else {
+						require.Error(f, err)
+						require.NotZero(f, f.log.Count("cannot use the store"))
+					}
+					barred.Store(!barredAtStart)
+				}
+			})
+		})
+	}
+}
+
 func TestARolloutCanIntroduceAStrictStore(t *testing.T) {
 	inBubble(t, func(f *fleet) {
 		f.cfg.Backups = node.BackupConfig{}
@@ -110,6 +139,9 @@ func TestRestoreManuallyLetsAnInterruptedFirstStartGoOn(t *testing.T) {
 		f.crash(n)
 		require.Empty(f, f.store.backups())
 		f.leave(f.single())
-		f.refused("RestoreManually")
+		f.refused("bring the old directories back")
+
+		f.cfg.Dir = ""
+		f.refused("remove Backups.RestoreManually")
 	})
 }

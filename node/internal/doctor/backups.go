@@ -30,8 +30,15 @@ func (e *examination) restorer() *nodeView {
 }
 
 // restoreAdvice is for the node that restorer returns.
-func restoreAdvice(v *nodeView) string {
-	if strings.Contains(v.Backups.Err, "RestoreManually") {
+func (e *examination) restoreAdvice(v *nodeView) string {
+	manual := strings.Contains(v.Backups.Err, "RestoreManually")
+	noDir := slices.Contains(e.Names(func(m Member) bool { return m.Note.NoDir }), v.name)
+
+	switch {
+	case manual && noDir:
+		return "That node has no Dir. If the earlier cluster had data directories, stop all waiting nodes and clients, and start the nodes with Dir set to those. " +
+			"Otherwise stop all nodes and remove Backups.RestoreManually (--backup-restore-manually), which blocks every full restart without a Dir."
+	case manual:
 		return "Check Dir and the mounts, and bring the old data directories back: stop these nodes, move their new directories aside, and start them on the old ones. " +
 			"Then restart the workers and clients that have started meanwhile. " +
 			"Only if those are gone for good, stop all nodes, and start them once without Backups.RestoreManually (--backup-restore-manually)."

@@ -16,7 +16,7 @@ func (e *examination) checkQuorum() {
 		return
 	}
 	if v := e.restorer(); v != nil {
-		e.report(Error, "restore", restoreAdvice(v),
+		e.report(Error, "restore", e.restoreAdvice(v),
 			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, sensitive(cmp.Or(v.Backups.Err, "the restore is under way")))
 		return
 	}
