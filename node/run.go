@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
@@ -49,7 +50,8 @@ func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout /
 //
 // If the deadline of ctx has passed, a call that timed out is a failure. Run then drops the context's
 // error or cause only if a function returns it unwrapped, or if it has ended a watch, an observer or an
-// idle Reserve that was in touch with the cluster.
+// idle Reserve that was in touch with the cluster. It logs the latter as a warning, because the function
+// may have been waiting for something that never came.
 func Run(ctx context.Context, cfg Config, fns ...func(context.Context, *Node) error) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -149,6 +151,18 @@ func unlessStopped(ctx context.Context, err error) error {
 	return err
 }
 
+// mayBeUnfinished reports whether the deadline of ctx has passed, and err says more than that the function has stopped.
+func mayBeUnfinished(ctx context.Context, err error) bool {
+	if err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return false
+	}
+
+	cause := context.Cause(ctx)
+	return !isOnly(err, cause, func(err error) bool {
+		return isExactly(err, ctx.Err()) || isExactly(err, cause) || errors.Is(err, http.ErrServerClosed)
+	})
+}
+
 // joinType is that of errors.Join, which lists separate failures. Several %w describe a single one.
 var joinType = reflect.TypeOf(errors.Join(context.Canceled))
 
@@ -198,7 +212,13 @@ func startFunctions(ctx context.Context, stop context.CancelCauseFunc, n *Node, 
 			if n.departure.begun.Load() { // the program has called Leave or Decommission itself
 				stop(consensus.ErrClosed)
 			}
+
 			err = unlessStopped(ctx, result)
+			if err == nil && mayBeUnfinished(ctx, result) {
+				n.departure.log.Warn("Run ignores the error that a function returned at the deadline; "+
+					"return nil if this end is expected, and otherwise an error that does not wrap this one",
+					"node", n.name, "function", i+1, "err", display.Error(result))
+			}
 		}()
 	}
 	return g

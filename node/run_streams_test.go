@@ -2,15 +2,20 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
+	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/workqueue"
@@ -66,4 +71,49 @@ func TestRunDropsTheDeadlineOfAStreamOnlyIfItWasInTouch(t *testing.T) {
 			require.ErrorContains(t, err, name)
 		}
 	})
+}
+
+func TestRunLogsTheErrorThatItDropsAtItsDeadline(t *testing.T) {
+	watch := func(ctx context.Context, n *node.Node) error {
+		return fmt.Errorf("not migrated: %w", endOf(n.KV("").WatchKey(ctx, "k")))
+	}
+	joined := func(fn runFunc, other error) runFunc {
+		return func(ctx context.Context, n *node.Node) error { return errors.Join(fn(ctx, n), other) }
+	}
+	work := func(ctx context.Context, n *node.Node) error {
+		q, err := workqueue.Open[int](n, "q", workqueue.Config{})
+		if err != nil {
+			return err
+		}
+		return q.Handle(ctx, func(context.Context, *workqueue.Task[int]) error { return nil }, workqueue.Workers{N: 1})
+	}
+
+	for name, c := range map[string]struct {
+		fn               runFunc
+		cancelled, fails bool
+		warnings         int
+	}{
+		"a watch":           {fn: watch, warnings: 1},
+		"a joined watch":    {fn: joined(watch, http.ErrServerClosed), warnings: 1},
+		"a cancelled watch": {fn: watch, cancelled: true},
+		"a returned error":  {fn: joined(watch, errors.New("flush")), fails: true},
+		"a plain stop":      {fn: joined(untilStopped, http.ErrServerClosed)},
+		"a worker":          {fn: work},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var log logtest.Buffer
+			ctx, cfg := onMemnet(t)
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+			defer cancel()
+			if c.cancelled {
+				time.AfterFunc(2*time.Second, cancel)
+			}
+
+			err := node.RunUntil(ctx, nil, cfg, []runFunc{c.fn})
+			require.Equal(t, c.fails, err != nil, "%s: %v", name, err)
+			require.Equal(t, c.warnings, log.Count("Run ignores"), name)
+			require.Equal(t, c.warnings, log.Count(`function=1 err="not migrated`), name)
+		})
+	}
 }
