@@ -20,12 +20,6 @@ const (
 	placeholderWarning = " seems to have an unexpanded variable or a placeholder, which is used literally"
 )
 
-var (
-	// systemd keeps a comment after a value. If the value has quotes, it drops the space before the comment.
-	spacedComment = regexp.MustCompile(`\s#|#.*\s`)
-	anyComment    = regexp.MustCompile(`\s#|#\s|#[^/\\]*\s|.#[^/\\\d][^/\\]*$`)
-)
-
 // warnOfLiteralValues logs settings that look as if a shell or a template was expected to process them.
 func (c *Config) warnOfLiteralValues() {
 	store, _ := c.Backups.Store.(backup.Dir)
@@ -35,23 +29,23 @@ func (c *Config) warnOfLiteralValues() {
 			log = log.With("path", display.Quote(p.path))
 		}
 		home := p.path == "~" || strings.HasPrefix(p.path, "~/") || strings.HasPrefix(p.path, `~\`)
-		if anyComment.MatchString(p.path) {
+		if endsInComment(p.path, hashesInPath) {
 			log.Warn(p.field + commentWarning + "; check which path has your data before you correct it")
 		} else if address.Trim(p.path) != p.path || home || placeholder.InText(p.path) {
 			log.Warn(p.field + " is used literally: white space and quotes around it are part of the path, and ~ is not expanded, nor are variables and placeholders; " +
 				"check which path has your data, and write that out")
 		}
 	}
-	c.warnOfText("Zone", c.Zone)
+
+	c.warnOfText("Zone", c.Zone, hashesInZone)
 	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
-		c.warnOfText("A key of Labels", " "+key) // a comment after a comma becomes a key
-		c.warnOfText("Labels["+display.Quote(key)+"]", c.Labels[key])
+		c.warnOfText("A key of Labels", " "+key, hashesInLabel) // a comment after a comma becomes a key
+		c.warnOfText("Labels["+display.Quote(key)+"]", c.Labels[key], hashesInLabel)
 	}
 }
 
-func (c *Config) warnOfText(field, text string) {
-	isURL := strings.Contains(text, "://") // it may have a fragment
-	if spacedComment.MatchString(text) || (anyComment.MatchString(text) && !isURL) {
+func (c *Config) warnOfText(field, text string, ordinaryHashes *regexp.Regexp) {
+	if endsInComment(text, ordinaryHashes) {
 		c.Logger.Warn(field + commentWarning)
 	} else if placeholder.InText(text) {
 		c.Logger.Warn(field + placeholderWarning + "; write the value out")
