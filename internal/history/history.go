@@ -31,6 +31,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/clatter-go/clatter/internal/faketime"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -106,8 +107,7 @@ func (l *Log[C, R]) Record(object string, call C, fn func() (R, error), unknown 
 // It belongs outside of a synctest bubble, where no time passes while it works. A search that
 // does not end is an error, as is a history without results.
 func Check[S comparable, C, R any](l *Log[C, R], first S, step func(now S, call C, got *R) (next S, can bool)) error {
-	// The clock of a synctest bubble begins in the year 2000.
-	if time.Now().Year() < 2020 {
+	if faketime.Active() {
 		return errors.New("history: call Check after synctest.Test has returned: in a bubble it could not give up")
 	}
 	l.mu.Lock()

@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/faketime"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inside"
 )
 
 // Explore runs test once for each seed from 1 to seeds, each time as a subtest named seed=N in a
@@ -24,7 +26,7 @@ func Explore(t *testing.T, seeds int, test func(t *testing.T, seed uint64)) {
 	if seeds < 1 || test == nil {
 		t.Fatalf("nodetest: Explore needs a test and at least 1 seed; it got %d seeds", seeds)
 	}
-	if fakeTime() {
+	if faketime.Active() {
 		t.Fatal("nodetest: Explore starts a synctest bubble for each seed: call it outside synctest.Test")
 	}
 	for seed := uint64(1); seed <= uint64(seeds); seed++ {
@@ -84,7 +86,7 @@ func (c *Cluster) requireStateSurvives(kinds []FaultKind) {
 	c.t.Helper()
 	eligible := slices.DeleteFunc(c.all(), func(i int) bool { return c.cfgs[i].NonVoter })
 	for _, i := range eligible {
-		if c.cfgs[i].Dir != "" {
+		if c.cfgs[i].Dir != "" || neverVotes(c.nodes[i]) {
 			continue
 		}
 		var kind string
@@ -100,6 +102,12 @@ func (c *Cluster) requireStateSurvives(kinds []FaultKind) {
 		}
 		c.t.Fatalf("nodetest: n%d has no Dir, so %s could lose the cluster's state: give it a Dir, or remove that kind from Kinds", i, kind)
 	}
+}
+
+// neverVotes is also true for a light client, and for a node that its policy keeps from voting.
+func neverVotes(n *node.Node) bool {
+	note := inside.Host(n).Note.Load()
+	return note != nil && note.NonVoter
 }
 
 // chaosRun is one call of Chaos.

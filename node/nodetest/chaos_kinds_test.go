@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -189,6 +190,27 @@ func TestChaosRefusesFaultsThatWouldWipeAClusterWithoutADir(t *testing.T) {
 			require.Contains(t, tb.text, "n0 has no Dir, so "+name+" ")
 		})
 	}
+}
+
+func TestChaosNeedsNoDirOnANodeThatMayNotVote(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Configure(func(i int, c *node.Config) {
+			c.Authorize = node.AuthorizeFunc(func(a node.Access) error {
+				if a.Action == node.ActionVote && a.Node != "n0" {
+					return errors.New("only n0 votes")
+				}
+				return nil
+			})
+			c.Expect, c.Join = 1, c.Join[:1]
+			if i > 0 {
+				c.Expect, c.Dir, c.ClientOnly = 0, "", i == 2
+			}
+		}))
+
+		s, _ := oneChaosFault(t, nodetest.FaultCrashAll)
+		c.Chaos(s, nil)
+	})
 }
 
 func TestChaosReportsAServiceThatBlocksLeave(t *testing.T) {

@@ -66,6 +66,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/faketime"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
@@ -282,10 +283,7 @@ func (c *Cluster) close() {
 		}
 	}
 	wg.Wait()
-	if fakeTime() {
+	if faketime.Active() {
 		time.Sleep(time.Minute) // timers of the libraries below must end before the bubble does
 	}
 }
-
-// fakeTime reports whether this runs inside a bubble, whose time begins in 2000.
-func fakeTime() bool { return time.Now().Year() < 2020 }

@@ -241,3 +241,12 @@ func TestALeavingNodeOpensNothing(t *testing.T) {
 		require.NoError(t, n.Close())
 	})
 }
+
+func TestAClusterEndsItsTimersAtAnyFakeDate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
+		nodetest.Single(t)
+		go time.Sleep(time.Second) // as a library's timer would, this makes the bubble panic unless the cleanup waits
+	})
+}

@@ -1,0 +1,20 @@
+package faketime
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestABubbleIsRecognizedAtAnyDate(t *testing.T) {
+	require.False(t, Active())
+
+	today := time.Now()
+	synctest.Test(t, func(t *testing.T) {
+		require.True(t, Active())
+		time.Sleep(time.Until(today))
+		require.True(t, Active())
+	})
+}
