@@ -130,7 +130,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.Lock, secrets: secrets, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
-	n.host.ClientOnly = cfg.ClientOnly
+	n.host.ClientOnly, n.host.Zone = cfg.ClientOnly, cfg.Zone
 	cfg.Logger = slog.New(selfcheck.DelayHandler{Handler: cfg.Logger.Handler(), Engine: &n.started})
 	record := n.metrics
 	if env.NoMetrics {

@@ -121,7 +121,8 @@ func Open(h Host, cfg Config) *Catalog {
 	default:
 		c.keys = h.KV(Prefix)
 		if keeper := kv.KeeperOf(c.keys); keeper != nil {
-			c.node = wiring.Of(keeper.Cluster).OwnDelay
+			own := wiring.Of(keeper.Cluster)
+			c.node, c.self.Zone = own.OwnDelay, own.Zone // a light client is not among the members
 		}
 		c.gossip.relayed, _ = h.(optional.RelayedGossip)
 		for m := range h.Members() {

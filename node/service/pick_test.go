@@ -32,6 +32,26 @@ func picks(t *testing.T, c *service.Catalog, n int, result func(addr string) err
 
 func succeed(string) error { return nil }
 
+func TestALightClientPrefersItsZoneAndThenUsesTheCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {
+			cfg.Zone, cfg.ClientOnly = fmt.Sprint("z", i%2), i == 2
+			cfg.Expect, cfg.Join = 2, cfg.Join[:2]
+		}))
+		near := register(t, open(t, c.Node(0)), "zone:1")
+		register(t, open(t, c.Node(1)), "site:1")
+
+		client := open(t, c.Node(2))
+		require.Equal(t, map[string]int{"zone:1": 50}, picks(t, client, 50, succeed))
+		require.Equal(t, []string{"zone:1"}, addrsOf(lookup(t, client, service.Nearest())))
+
+		require.NoError(t, near.Drain(t.Context(), "deploy"))
+		time.Sleep(time.Second)
+		require.Equal(t, map[string]int{"site:1": 50}, picks(t, client, 50, succeed))
+	})
+}
+
 func TestPickPrefersTheZoneThenTheSiteThenFailover(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()

@@ -19,6 +19,9 @@ type Node struct {
 	// ClientOnly is node.Config.ClientOnly. Parts refuse what needs a member.
 	ClientOnly bool
 
+	// Zone is node.Config.Zone, which a light client cannot look up among the members. It is empty for another site.
+	Zone string
+
 	Hooks     *hooks.Set
 	Durations *duration.Warner
 
