@@ -21,11 +21,23 @@ type namesakeError struct {
 	Name string
 	Addr string // what peers of the node that goes on dial
 
-	stale bool // the refused one began earlier
+	stale    bool // the refused one began earlier
+	sameAddr bool // the refused one has Addr too
 }
 
-// Error names both.
+// setBackAdvice explains a refusal for which looksSetBack is true.
+const setBackAdvice = "if the node was restarted after its clock was set back, it joins when the old connections have timed out; " +
+	"if this lasts for a minute, give each node its own name and address"
+
+// looksSetBack reports whether the two nodes are probably one. Without a directory, a node takes its boot number
+// from the clock, so it can seem older than its own crashed process.
+func (e *namesakeError) looksSetBack() bool { return e.stale && e.sameAddr }
+
+// Error gives the name, the address of its holder and the next step.
 func (e *namesakeError) Error() string {
+	if e.looksSetBack() {
+		return fmt.Sprintf("the name %q is held by a process with a later start time at the same address %s: %s", e.Name, e.Addr, setBackAdvice)
+	}
 	return fmt.Sprintf("the name %q is that of a living node at %s: give each node a name of its own", e.Name, e.Addr)
 }
 
@@ -67,8 +79,10 @@ func (t *Transport) outlives(ctx context.Context, who Peer) error {
 	} else {
 		addr = newer.peer.Addr.String()
 	}
-	t.warn(who, addr)
-	return &namesakeError{Name: who.Name, Addr: addr, stale: true}
+
+	refusal := &namesakeError{Name: who.Name, Addr: addr, stale: true, sameAddr: addr == who.Addr.String()}
+	t.warn(who, refusal)
+	return refusal
 }
 
 // newer is a connection of a newer start of the same name. The caller holds t.mu.
@@ -136,26 +150,33 @@ func (t *Transport) noteNamesake(err error) {
 		return
 	}
 	told := &namesakeError{Name: t.cfg.Name, Addr: app.ErrorMessage, stale: app.ErrorCode == connSuperseded}
+	told.sameAddr = told.Addr == t.Self().Addr.String()
 	t.namesake.Store(told)
-	t.warn(t.Self(), told.Addr)
+	t.warn(t.Self(), told)
 }
 
 // meetNamesake notes that another process of our name answers at an address: where all nodes have one
 // name there is nobody else who could tell us.
 func (t *Transport) meetNamesake(addr string) {
-	t.namesake.Store(&namesakeError{Name: t.cfg.Name, Addr: addr})
-	t.warn(t.Self(), addr)
+	met := &namesakeError{Name: t.cfg.Name, Addr: addr}
+	t.namesake.Store(met)
+	t.warn(t.Self(), met)
 }
 
 // maxWarned bounds the refusals that are remembered as logged; beyond it they are logged again.
 const maxWarned = 64
 
-// warn logs, once for each pair of addresses, that two nodes have one name: dials repeat, and a
-// line for each would hide everything else.
-func (t *Transport) warn(refused Peer, addr string) {
-	if t.firstWarning(fmt.Sprint(refused.Name, refused.Addr, addr)) {
-		t.log.Warn("two nodes have one name: give each a name of its own", "name", refused.Name, "goes on", addr, "is not let in", refused.Addr.String())
+// warn logs a refusal once for each pair of addresses, because dials repeat.
+func (t *Transport) warn(refused Peer, why *namesakeError) {
+	if !t.firstWarning(fmt.Sprint(refused.Name, refused.Addr, why.Addr)) {
+		return
 	}
+
+	if why.looksSetBack() {
+		t.log.Warn("a node's name is held by a process with a later start time at the same address: "+setBackAdvice, "name", refused.Name, "addr", why.Addr)
+		return
+	}
+	t.log.Warn("two nodes have one name: give each a name of its own", "name", refused.Name, "goes on", why.Addr, "is not let in", refused.Addr.String())
 }
 
 // firstWarning records a warning and reports whether it has not been logged yet.

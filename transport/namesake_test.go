@@ -156,3 +156,32 @@ func TestAnOlderStartThatIsDialedIsRefusedWhileTheNewerAnswers(t *testing.T) {
 		require.Equal(t, twin.Self(), c.(*gossipConn).Peer())
 	})
 }
+
+func TestARestartAfterTheClockWasSetBackIsNotCalledASecondNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const addr = "10.0.0.3:7000"
+		net, a, _, book := memPair(t)
+		a.Handle(ClassCommand, echo)
+		logged := &lines{}
+		a.log = slog.New(slog.NewTextHandler(logged, nil))
+		crashed := mem(t, net, "c", 2, addr, book)
+		_, err := ask(within(t, time.Second), crashed, "a", "x")
+		require.NoError(t, err)
+
+		net.Isolate(addr)
+		require.NoError(t, crashed.Close())
+		_ = crashed.cfg.Conn.Close()
+		net.Heal()
+
+		restarted := mem(t, net, "c", 1, addr, book)
+		_, err = ask(within(t, time.Second), restarted, "a", "y")
+		require.ErrorIs(t, err, errStale)
+		require.ErrorContains(t, restarted.Namesake(), "clock was set back")
+		require.Contains(t, logged.String(), "clock was set back")
+		require.NotContains(t, logged.String(), "two nodes have one name")
+
+		time.Sleep(30 * time.Second)
+		_, err = ask(within(t, time.Second), restarted, "a", "z")
+		require.NoError(t, err)
+	})
+}

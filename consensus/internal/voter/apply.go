@@ -45,6 +45,7 @@ func (v *Voter) applier(ctx context.Context) {
 // begins now sees it (P1, P2).
 func (v *Voter) apply(m *raftpb.Message) error {
 	began := time.Now()
+	caughtUp := v.fresh.Load() != nil // read first, because this batch may be the last of the replay
 	outs, responses, err := v.carryOut(m)
 	if err != nil {
 		return err
@@ -58,7 +59,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 	v.snap.replay += now.Sub(began)
 	for i := range outs {
 		v.answer(&outs[i], &touched)
-		v.wall.observe(v.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, now)
+		v.wall.observe(v.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, caughtUp, now)
 		v.logDeaths(&outs[i])
 	}
 	for _, s := range touched {

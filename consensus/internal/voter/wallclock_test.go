@@ -14,7 +14,7 @@ import (
 
 func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
 	for name, c := range map[string]struct {
-		own         bool
+		own, replay bool
 		jump, ahead time.Duration
 		want        string
 	}{
@@ -22,6 +22,7 @@ func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
 		"set forward":       {own: true, jump: time.Hour, want: "jumped forward"},
 		"ahead of follower": {ahead: time.Hour, want: "ahead of this node's"},
 		"replayed jump":     {jump: time.Hour, ahead: -time.Hour},
+		"replayed lead":     {replay: true, ahead: time.Hour},
 		"small skew":        {ahead: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -32,7 +33,7 @@ func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
 				for _, later := range []time.Duration{0, time.Second, time.Minute} {
 					time.Sleep(later)
 					at := time.Now()
-					w.observe(log, &command.Outcome{WallJump: int64(c.jump), Stamp: command.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, at)
+					w.observe(log, &command.Outcome{WallJump: int64(c.jump), Stamp: command.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, !c.replay, at)
 				}
 				if c.want == "" {
 					require.Empty(t, text.String())
