@@ -135,8 +135,9 @@ export declare class Client {
     lead(name: string, run: (hold: Lease) => unknown, value?: string | Uint8Array): Promise<void>;
     /**
      * Handles one task at a time until close or SIGTERM. The return value is its result, and an exception fails it.
-     * It stops waiting for a handler that still runs one TTL after its timeout or a cancellation, unless maxHung of
-     * them already hang. With a maxHung of 0, calls of the handler never overlap.
+     * It stops waiting for a handler that still runs one TTL after its timeout, or ten minutes after a cancellation,
+     * unless maxHung of them (100 by default) already hang. Passing maxHung shortens the ten minutes to one TTL.
+     * With a maxHung of 0, calls of the handler never overlap.
      * @param {string} queue @param {(task: Task) => unknown} handler
      * @param {WorkOptions} options The timeout is for tasks without their own.
      */
@@ -163,10 +164,10 @@ declare class Session {
     /** @param {Task} task @param {Message} end */
     finish(task: Task, end: Message): Promise<void>;
     /**
-     * Whether a timeout or a cancellation has ended the attempt. The agent keeps it for up to a TTL more.
-     * @param {Task} task
+     * Whether a handler has outlived its attempt, and also its timeout or the grace after a cancellation.
+     * @param {Task} task @param {number} cancelGraceMs
      */
-    hasGivenUp(task: Task): boolean;
+    hasGivenUp(task: Task, cancelGraceMs: number): boolean;
     windDown(): void;
     close(): Promise<void>;
 }

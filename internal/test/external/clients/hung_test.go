@@ -3,10 +3,12 @@ package clients
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -31,7 +33,9 @@ type hang struct {
 
 var hangs = []hang{
 	{queue: "timed-out", timeout: time.Second, replaced: true},
-	{queue: "cancelled", cancel: true, replaced: true},
+	{queue: "cancelled", cancel: true},
+	{queue: "cancelled-within-its-timeout", cancel: true, timeout: time.Hour},
+	{queue: "cancelled-with-a-limit", cancel: true, maxHung: "100", replaced: true},
 	{queue: "slow"},
 	{queue: "slow-within-its-timeout", timeout: time.Hour},
 	{queue: "concurrency-1", timeout: time.Second, concurrency: 1},
@@ -58,8 +62,9 @@ func TestWorkersOfAllLanguagesReplaceOnlyHandlersThatHang(t *testing.T) {
 		ctx, n := t.Context(), join(t, startAgent(t))
 		var workers sync.WaitGroup
 		t.Cleanup(workers.Wait)
-		fixedLimit := slices.DeleteFunc(slices.Clone(hangs), func(h hang) bool { return h.maxHung == "1" })
-		runHangs(t, n, fixedLimit, func(h hang, q *workqueue.Queue[string]) {
+		// Go has a fixed limit, and gives a cancelled handler no extra time.
+		common := slices.DeleteFunc(slices.Clone(hangs), func(h hang) bool { return h.maxHung == "1" || (h.cancel && !h.replaced) })
+		runHangs(t, n, common, func(h hang, q *workqueue.Queue[string]) {
 			size := 2
 			if h.maxHung == "0" {
 				size = 1
@@ -126,6 +131,72 @@ func runHangs(t *testing.T, n *node.Node, hangs []hang, startWorker func(hang, *
 	for _, h := range hangs {
 		awaitNext(h)
 	}
+}
+
+// The handler moves its client's clock forward once it is told to stop, and reports whether the next task has started.
+var outlivingWorker = map[string]string{
+	"py": `
+clock, ahead, replaced = time.monotonic, 0, threading.Event()
+time.monotonic = lambda: clock() + ahead
+def handle(task):
+    global ahead
+    if task.attempt > 1:
+        replaced.set()
+        time.sleep(3600)
+    while task.valid:
+        time.sleep(0.05)
+    for ahead, patience in (int(sys.argv[3]), 1.5), (int(sys.argv[4]), None):
+        print("replaced" if replaced.wait(patience) else "kept")
+clatter.Client(sys.argv[1], token=sys.argv[2]).work("q", handle)`,
+	"js": `
+import { setTimeout as sleep } from 'node:timers/promises';
+const clock = performance.now.bind(performance);
+let ahead = 0, replace;
+const replaced = new Promise((resolve) => (replace = resolve));
+performance.now = () => clock() + 1000 * ahead;
+await new Client([process.argv[2]], { token: process.argv[3] }).work('q', async (task) => {
+  if (task.attempt > 1) return replace('replaced'), sleep(3600000);
+  while (task.valid) await sleep(50);
+  ahead = Number(process.argv[4]);
+  console.log(await Promise.race([replaced, sleep(1500, 'kept')]));
+  ahead = Number(process.argv[5]);
+  console.log(await replaced);
+});`,
+}
+
+func TestAStoppedHandlerIsKeptUntilItsTimeoutOrTenMinutesAfterACancellation(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		const hour = `,"timeoutMs":"3600000"`
+		for name, c := range map[string]struct{ reason, message, timeout, keptAt, replacedAt string }{
+			"cancelled":                {"lost", "task cancelled", "", "540", "600"},
+			"cancelled, long timeout":  {"lost", "task cancelled", hour, "540", "600"},
+			"cancelled, short timeout": {"lost", "task cancelled", `,"timeoutMs":"120000"`, "60", "130"},
+			"lost reservation":         {"lost", "scripted", hour, "3000", "3610"},
+			"restarted agent":          {"session-expired", "scripted", hour, "3000", "3610"},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				var attempts atomic.Int32
+				urls := scriptedAgents(t, func(x exchange) {
+					switch x.method {
+					case "OpenSession":
+						x.answer(`{"session":"1","ttlMs":10000}`)
+					case "ReserveTask":
+						x.answer(`{"task":{"reservation":"r","id":"d1","attempt":%d,"token":"7","validForMs":600000,"payloadJson":"1"%s}}`, attempts.Add(1), c.timeout)
+					case "ExtendTask":
+						x.w.Header().Set("Clatter-Reason", c.reason)
+						x.w.WriteHeader(http.StatusBadRequest)
+						x.answer(`{"message":%q}`, c.message)
+					default:
+						x.answer(renewed, 600000)
+					}
+				})
+
+				_, next := launch(t, l.program(t, scriptSetup[l.name]+outlivingWorker[l.name], nil, urls[0], token, c.keptAt, c.replacedAt))
+				require.Equal(t, []string{"kept", "replaced"}, []string{next(), next()})
+			})
+		}
+	})
 }
 
 func TestAPythonHandlerThatReturnsLateWaitsForItsStandIn(t *testing.T) {

@@ -110,6 +110,8 @@ import { Client, type Task } from 'clatter';
 const client = new Client(['http://agent'], { ttlMs: 5000, tls: { ca: 'PEM' } });
 const send = (task: Task): Promise<bigint> => client.lock(task.taskId, async (hold) => hold.token, { waitMs: 1 });
 await client.work('mail', send, { maxHung: 0 });
+const config = { agents: ['http://agent'], ttlMs: 5000, timeoutMs: 1000 };
+await new Client(config.agents, config).work('mail', send, config);
 `
 	tsc := []string{filepath.Join(tools, ".bin/tsc"), "--strict", "--noEmit", "--module", "nodenext"}
 	p.checkTypes(tsc, "typed.ts", program, `client.submit(7, {});`, `client.work('mail', send, { timeout: 1 });`)

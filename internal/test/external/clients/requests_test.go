@@ -44,7 +44,7 @@ func TestAWrongURLFailsAtOnce(t *testing.T) {
 	})
 }
 
-func TestAnOptionWorksInBothSpellingsAndAnUnknownOneIsRefused(t *testing.T) {
+func TestAFieldWorksInBothSpellingsAndAnUnknownOneIsRefused(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		_, next := l.script(t, startAgent(t), map[string]string{
 			"py": `
@@ -68,13 +68,46 @@ await client.lock('l', async () => {
 for (const options of [{ request_id: 'a' }, { requestId: 'a' }, { requestId: null }]) {
   await show(async () => (await client.call('AddCounter', { name: 'c', delta: 1, ...options })).value);
 }
-await show(() => client.work('q', console.log, { timeout: 1 }));
-await show(() => new Client([process.argv[2]], { ttl: 1 }));`,
+await show(() => client.work('q', console.log, { maxHung: -1 }));
+await show(() => client.work('q', console.log, { max_hung: -1 }));`,
 		}[l.name])
 		for i, want := range []string{"timeout", "timeout", "invalid", "invalid", "1", "1", "2", "TypeError", "TypeError"} {
 			require.Equal(t, want, next(), "line %d", i)
 		}
 	})
+}
+
+func TestNodeWarnsOnceOfUnknownOptionsWithoutTheirValues(t *testing.T) {
+	t.Parallel()
+	_, next := launch(t, languages[1].program(t, `
+import { Client } from './clatter.mjs';
+console.warn = console.log;
+const agents = ['http://127.0.0.1:1'], log = (what) => console.log('own:', what);
+const config = { log, ttl: 1, db_url: 'secret', dbUrl: 'secret', get lazy() { throw new Error(); } };
+for (let i = 0; i < 3; i++) new Client(agents, config);
+new Client(agents, { log, ttlMs: 1, ttl_ms: 2 });
+new Client(agents, { log: 'debug', '%s\n': 'secret' });
+new Client(agents, 'secret');
+
+const client = new Client(agents, Object.create({ log }));
+client.close();
+for (const options of [{ timeout_ms: 1, maxHung: 0 }, { timeout: 1 }, { timeout: 2 }, 5]) await client.work('q', () => {}, options);
+
+let lines = 0;
+for (let i = 0; i < 1000; i++) new Client(agents, { log: () => lines++, [i]: 1 });
+console.log(lines < 100 ? 'limited' : 'flooded');`, nil))
+
+	for _, want := range []string{
+		`own: new Client ignores "ttl", "db_url", "dbUrl", "lazy"`,
+		`own: new Client ignores "ttl_ms"`,
+		`clatter: new Client ignores "%s\n": its options are token, tls, ttlMs, log`,
+		`clatter: new Client ignores its options: pass an object with any of token, tls, ttlMs, log`,
+		`own: work ignores "timeout"`,
+		`own: work ignores its options`,
+		`limited`,
+	} {
+		require.Equal(t, want, next())
+	}
 }
 
 func TestALimitedWaitContinuesWithItsRemainingTimeAfterARestartOfTheAgent(t *testing.T) {

@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -168,6 +170,36 @@ await client.submit('q', 1); await client.submit('q', 2); console.log(String(Mat
 		}[l.name], nil, "https://"+a.API, cert+".pem"))
 		require.Equal(t, "2", next())
 	})
+}
+
+func TestTheAdviceAfterSysExitInAThreadEndsTheProgram(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t)
+	for i, work := range []string{
+		`asyncio.run(asyncio.to_thread(client.work, queue, handle))`,
+		`worker = threading.Thread(target=client.work, args=(queue, handle)); worker.start(); worker.join()`,
+	} {
+		for advice, status := range map[string]int{"client.close()": 3, "os._exit(1)": 1} {
+			p, next := languages[0].script(t, a, fmt.Sprintf(`
+import asyncio
+queue = "q%d-%d"
+def handle(task):
+    print(task.payload)
+    if task.payload == "fails":
+        raise ValueError()
+    if task.payload == "exits":
+        sys.exit(2)
+    %s
+for payload in "fails", "exits", "ends":
+    client.submit(queue, payload, maxAttempts=1)
+%s
+sys.exit(3)`, i, status, advice, work))
+
+			require.Equal(t, []string{"fails", "exits", "ends"}, []string{next(), next(), next()})
+			require.ErrorContains(t, p.Wait(), fmt.Sprint("exit status ", status))
+			require.Equal(t, 1, strings.Count(p.Stderr.String(), "call "+advice), "only sys.exit gets the advice")
+		}
+	}
 }
 
 func TestAPythonErrorCrossesAProcessPool(t *testing.T) {
