@@ -31,8 +31,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/clatter-go/clatter/internal/faketime"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wait/faketime"
 )
 
 // Bounds of one object. Beyond them the search takes minutes, or gives up.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/faketime"
+	"github.com/clatter-go/clatter/internal/wait/faketime"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inside"
 )

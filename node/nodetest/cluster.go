@@ -66,9 +66,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/faketime"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wait/faketime"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
