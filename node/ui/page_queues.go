@@ -219,7 +219,8 @@ func (d *dashboard) deleteQueue(ctx context.Context, a arguments) (string, error
 
 func (d *dashboard) redriveQueue(ctx context.Context, a arguments) (string, error) {
 	n, err := d.queues.Redrive(ctx, a.Name, workqueue.Filter{})
-	return bulkResult("Redrove", n, "dead letter", a.Name, err)
+	message, err := bulkResult("Redrove", n, "dead letter", a.Name, err)
+	return withRedriveNote(message, a.Name), err
 }
 
 func (d *dashboard) purgeQueue(ctx context.Context, a arguments) (string, error) {

@@ -95,7 +95,15 @@ func (d *dashboard) redriveTask(ctx context.Context, a arguments) (string, error
 	if err == nil && n == 0 {
 		err = fmt.Errorf("task %s was not redriven: it is not a dead letter, %s", display.Name(a.ID), inspect.StaysDead)
 	}
-	return fmt.Sprintf("Redrove task %s of queue %s", a.ID, a.Name), err
+	return withRedriveNote(fmt.Sprintf("Redrove task %s of queue %s", a.ID, a.Name), a.Name), err
+}
+
+// withRedriveNote adds to the result of a redrive in a saga's queue how to continue the runs.
+func withRedriveNote(message, queue string) string {
+	if note := inspect.RedriveNote(queue); note != "" {
+		return message + ". " + note
+	}
+	return message
 }
 
 // taskSelection names tasks by ID, or else by a state and an optional key.
@@ -132,7 +140,8 @@ func (d *dashboard) cancelTasks(ctx context.Context, a arguments) (string, error
 }
 
 func (d *dashboard) redriveTasks(ctx context.Context, a arguments) (string, error) {
-	return changeTasks(ctx, a, "Redrove", "not dead, "+inspect.StaysDead, d.queues.Redrive)
+	message, err := changeTasks(ctx, a, "Redrove", "not dead, "+inspect.StaysDead, d.queues.Redrive)
+	return withRedriveNote(message, a.Name), err
 }
 
 func (d *dashboard) deleteTasks(ctx context.Context, a arguments) (string, error) {

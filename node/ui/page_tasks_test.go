@@ -2,13 +2,16 @@ package ui
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
 func TestBulkActionsChangeOnlyTheSelection(t *testing.T) {
@@ -31,5 +34,26 @@ func TestBulkActionsChangeOnlyTheSelection(t *testing.T) {
 		one := `{"name":"mail","tasks":{"ids":["` + newest.ID + `"]}}`
 		require.Contains(t, c.post("tasks.redrive", one).Body.String(), "Skipped 1")
 		require.Contains(t, c.post("tasks.delete", one).Body.String(), "Deleted 1 task ")
+	})
+}
+
+func TestARedriveInASagasQueueNamesTheRepair(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		c := newClient(t, n, Config{Authorize: func(*http.Request, Permission) error { return nil }})
+
+		for queue, ofSaga := range map[string]bool{"orders": false, saga.Prefix + "orders": true} {
+			q, err := workqueue.Open[int](n, queue, workqueue.Config{})
+			require.NoError(t, err)
+			id, err := q.Submit(t.Context(), 1, workqueue.Deadline(time.Now().Add(-time.Hour)))
+			require.NoError(t, err)
+
+			for _, action := range []string{"task.redrive", "tasks.redrive", "queue.redrive"} {
+				answer := c.post(action, `{"name":"`+queue+`","id":"`+string(id)+`","tasks":{"state":"dead"}}`).Body.String()
+				require.Contains(t, answer, "Redrove")
+				require.Equal(t, ofSaga, strings.Contains(answer, "clatter sagas redrive --all orders"), answer)
+			}
+		}
 	})
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,6 +107,8 @@ const stateChanged = "the state has just changed"
 type taskSelection struct {
 	workqueue.Filter
 	all bool
+
+	purge, redrive bool // these changes leave some of the selected tasks alone
 }
 
 func (s *taskSelection) add(cmd *cobra.Command) {
@@ -158,9 +159,11 @@ func (s *taskSelection) completeUnfinished(cmd *cobra.Command, ids []string, sta
 	return s.complete(cmd, ids)
 }
 
-// search finds the selected tasks, and may find some with another order key.
+// search finds the selected tasks.
 func (s *taskSelection) search(ids []string, limit int) inspect.Search {
-	return inspect.Search{States: s.States, IDs: ids, Key: cmp.Or(s.Key, s.OrderKey), Group: string(s.Group), Older: s.Older, Limit: limit}
+	return inspect.Search{
+		States: s.States, IDs: ids, Key: s.Key, OrderKey: s.OrderKey, Group: string(s.Group), Older: s.Older, Purgeable: s.purge, Limit: limit,
+	}
 }
 
 // sweep changes the selected tasks and reports the result; see reportSweep.
@@ -207,6 +210,8 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 			why = "does not have that --key or --group"
 		case named.Tasks[i].State == "running":
 			why = "is running"
+		case s.purge && named.Tasks[i].State == "cancelled" && slices.Contains(s.States, "cancelled"):
+			why = "is cancelled, but its handler has not returned yet"
 		default:
 			why = fmt.Sprintf("is %s, not %s", named.Tasks[i].State, strings.Join(s.States, " or "))
 		}
@@ -236,7 +241,7 @@ func (a *app) reportSweep(s *taskSelection, verb, queue string, n int, obstacles
 
 func tasksRedriveCommand(a *app) *cobra.Command {
 	var expired bool
-	var s taskSelection
+	s := taskSelection{redrive: true}
 	cmd := &cobra.Command{
 		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; without IDs all that have not expired, after asking",
 		Args: argCount(1, -1), ValidArgsFunction: a.completeTask("dead"),
@@ -246,6 +251,9 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 		s.States = []string{"dead"}
 		if expired {
 			s.States = []string{"expired"}
+		}
+		if note := inspect.RedriveNote(args[0]); note != "" {
+			a.note("%s", note)
 		}
 		if err == nil && len(s.IDs) == 0 {
 			err = a.confirmSweep(ctx, in, &s, "Redrive", args)
@@ -268,7 +276,7 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 }
 
 func tasksPurgeCommand(a *app) *cobra.Command {
-	var s taskSelection
+	s := taskSelection{purge: true}
 	cmd := &cobra.Command{
 		Use: "purge QUEUE [ID...]", Aliases: []string{"delete", "rm"}, Short: "Delete tasks that are not running; without IDs the dead ones",
 		Example: "  clatter tasks purge mail --older-than 7d\n  clatter tasks purge mail --state ready,scheduled",
@@ -300,28 +308,4 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default dead, or any with IDs)")
 	completeWith(cmd, "state", inspect.States...)
 	return cmd
-}
-
-// confirmSweep counts the selected tasks and asks.
-func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSelection, verb string, args []string) error {
-	if a.yes {
-		return nil
-	}
-	const counted = 10_000
-	page, err := a.searchTasks(ctx, in, args[0], s.search(args[1:], counted))
-	if err != nil {
-		return err
-	}
-	n := len(slices.DeleteFunc(page.Tasks, func(t inspect.Task) bool { return s.OrderKey != "" && t.OrderKey != s.OrderKey }))
-	what := countOf(n, "task")
-	switch {
-	case s.Limit > 0 && (s.Limit <= n || page.Next != ""):
-		what = "the oldest " + countOf(s.Limit, "task")
-	case page.Next != "":
-		what = "at least " + what
-	}
-	if len(s.IDs) == 0 {
-		what += " (" + strings.Join(s.States, ", ") + ")"
-	}
-	return a.confirm(ctx, "%s %s of %s", verb, what, display.Quote(args[0]))
 }

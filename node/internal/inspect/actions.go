@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -90,6 +91,14 @@ func (in *Inspector) RunAllNow(ctx context.Context, queue string, f workqueue.Fi
 
 // StaysDead says why Redrive may skip a dead task that is named by its ID.
 const StaysDead = "a predecessor has not succeeded (redrive that first), or another task has the unique key"
+
+// RedriveNote returns what an operator must know after a Redrive in a saga's queue, or "" for any other queue.
+func RedriveNote(queue string) string {
+	if advice, ok := deathlog.SagaAdvice(queue); ok {
+		return "The task of a stuck saga run dies again with its old error. Instead, " + advice
+	}
+	return ""
+}
 
 // Pause keeps the tasks of a queue from starting.
 func (in *Inspector) Pause(ctx context.Context, queue string) error {

@@ -40,8 +40,8 @@ func (in *Inspector) filterGroups(ctx context.Context, s *Search, f *command.Tas
 	if s.Group == "" && !s.Groups {
 		return nil
 	}
-	res, err := in.ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})
-	if have := max(int(res.N), version.First); err == nil && have < version.Third {
+	have, err := in.clusterVersion(ctx)
+	if err == nil && have < version.Third {
 		return &consensus.VersionError{Need: version.Third, Have: have}
 	}
 	f.Groups = s.Groups

@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -48,6 +49,12 @@ func (in *Inspector) query(ctx context.Context, q *command.Query, into command.M
 		return fmt.Errorf("the cluster answered with the unexpected code %d", res.Code)
 	}
 	return command.Decode(res.Body, into)
+}
+
+// clusterVersion needs no permission. A leader of build level 1 does not know the query, and answers without a number.
+func (in *Inspector) clusterVersion(ctx context.Context) (int, error) {
+	res, err := in.ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})
+	return max(int(res.N), version.First), err
 }
 
 func invalid(format string, args ...any) error {

@@ -93,7 +93,7 @@ func TestATypedWorkerRunsAJSONTaskUnderItsOwnSettings(t *testing.T) {
 type firstRelease struct{ workqueue.Ledger }
 
 func (l firstRelease) Query(ctx context.Context, q *command.Query) (command.Result, error) {
-	if q.Kind == command.QueryQueues {
+	if q.Kind == command.QueryQueues || q.Kind == command.QueryVersion {
 		return command.Result{Code: command.Unknown}, nil
 	}
 	old := *q

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -88,10 +89,13 @@ func (t Task) Redacted() Task {
 type Search struct {
 	States []string      // as in [workqueue.Filter]; default all
 	IDs    []string      // default any
-	Key    string        // an order key, unique key or fair key; default any
+	Key    string        // an order key, unique key or fair key, as in [workqueue.Filter]; default any
 	Older  time.Duration // submitted at least so long ago
 	From   string        // Page.Next of the previous page
 	Limit  int           // default 100, at most MaxPage
+
+	OrderKey  string // default any
+	Purgeable bool   // without the tasks that a worker still has, even if they are cancelled
 
 	Newest   bool // the newest first
 	Payloads bool // with payloads and results
@@ -136,13 +140,16 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 		}
 		q.Filter.States |= mask
 	}
+	if s.Purgeable {
+		q.Filter.States &^= 1<<command.StateRunning | 1<<command.StateStopping
+	}
 	if s.Older < 0 || s.Limit < 0 {
 		return q, invalid("the age and the limit of a search cannot be negative")
 	}
 	if len(s.IDs) > maxIDs {
 		return q, invalid("a search can name %d tasks, not %d", maxIDs, len(s.IDs))
 	}
-	q.Filter.Older = uint64(s.Older)
+	q.Filter.OrderKey, q.Filter.Older = s.OrderKey, uint64(s.Older)
 	for _, id := range s.IDs {
 		n, err := parseID(id)
 		if err != nil {
@@ -182,6 +189,11 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 	if err != nil {
 		return Page{}, err
 	}
+	hasKey, err := in.keyFilter(ctx, s.Key)
+	if err != nil {
+		return Page{}, err
+	}
+
 	page, limit := Page{Tasks: []Task{}}, min(cmp.Or(s.Limit, defaultPage), MaxPage)
 	read := in.taskReader(ctx, queue)
 	for i, size := 0, 0; i < maxQueries && size < maxPageBytes && len(page.Tasks) < limit; i++ {
@@ -191,9 +203,9 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 			return Page{}, err
 		}
 		for i := range list.Tasks {
-			// A node of build level 1 ignores the key.
-			if t := read(&list.Tasks[i]); s.Key == "" || s.Key == t.OrderKey || s.Key == t.UniqueKey || s.Key == t.FairKey {
-				if m := &list.Tasks[i]; s.Payloads {
+			if m := &list.Tasks[i]; hasKey(m) {
+				t := read(m)
+				if s.Payloads {
 					t.Payload, t.Result = ToJSON(m.Payload), ToJSON(m.Value)
 					size += len(t.Payload) + len(t.Result)
 				}
@@ -207,6 +219,24 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 	}
 	page.Next = formatID(command.TaskID(q.Seq))
 	return page, nil
+}
+
+// keyFilter returns the test that the tasks in the answer to a search by key must still pass. At cluster version 1,
+// the leader may be of build level 1, which ignores the key. At later versions the answer must stay as it is,
+// because a task can match by a freed unique key, which the answer does not show.
+func (in *Inspector) keyFilter(ctx context.Context, key string) (func(*command.TaskInfo) bool, error) {
+	all := func(*command.TaskInfo) bool { return true }
+	if key == "" {
+		return all, nil
+	}
+
+	have, err := in.clusterVersion(ctx)
+	if err != nil || have > version.First {
+		return all, err
+	}
+	return func(t *command.TaskInfo) bool {
+		return key == t.OrderKey || key == t.Unique || key == t.Details.FairKey
+	}, nil
 }
 
 // Task returns one task with its payload and result.
