@@ -114,7 +114,7 @@ type Steal struct {
 type Workers struct {
 	// N defaults to GOMAXPROCS, or to the size of Pool. If it is set to 1, two calls of the handler never overlap, so one that
 	// hangs blocks the Handle call until it returns. Otherwise a handler that has not returned one Lease
-	// after its ctx ended is replaced by an extra worker, and more than N may run.
+	// after its ctx ended is replaced by an extra worker, and more than N may run, except in a strict Pool.
 	N int
 
 	Drain time.Duration // after ctx ended, running handlers have this long before their ctx ends, and then the attempt does not count; default 30 s

@@ -12,10 +12,21 @@ import (
 // [Queue.GroupProgress] or for a saga's run. It then takes the next free worker. It exceeds the limit only
 // if that context has ended or, in a pool of more than one, if it has waited for half of what was left of its
 // Timeout. A hung handler frees its worker too, unless the pool has only one.
+// The pool logs a warning when it exceeds its size, and [NewStrictPool] forbids that.
 type Pool struct{ shared executor.SharedPool }
 
 // NewPool returns a pool of n workers. [Queue.Handle] refuses the pool unless n is 1 to 65 536.
 func NewPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n}} }
+
+// NewStrictPool is like [NewPool], but the pool never exceeds its size. Use it if n stands for a hard
+// limit, such as memory. A handler still frees its worker while it waits for a task. The costs are:
+//
+//   - A wait returns only when a worker is free, even after its context has ended, so the attempt can time out.
+//   - Concurrent waits of one handler return together, so one must not depend on what follows another.
+//   - A hung handler keeps its worker, so n of them block all queues of the pool.
+//
+// No pool can limit a goroutine that keeps working while another one of the same handler waits.
+func NewStrictPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n, Strict: true}} }
 
 const maxWeight = 1_000_000
 

@@ -30,6 +30,7 @@ type hang struct {
 	replaced bool   // the pool has an extra worker
 	released bool   // the node no longer has the task, so the worker counts in Executor.stuck
 	serial   string // see pool.serial
+	heldBack bool   // it was waiting for a slot of a strict pool when it was found
 	onlySlot bool   // it counts as blocking because of a concurrency limit of one
 }
 
@@ -115,7 +116,7 @@ func (x *Executor) WatchLost(owner Owner) {
 }
 
 // markHung replaces the workers that still run one of the chosen jobs, or blocks their pool if it is
-// serial, and frees their slots in a shared pool. See hang for released. It reports whether there is such a worker.
+// serial, and tells their shared pool. See hang for released. It reports whether there is such a worker.
 func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (some bool) {
 	if x.closed.Load() {
 		return false
@@ -142,7 +143,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 				w.hang.replaced = w.pool.addExtra()
 			}
 			if t := w.slot.Load(); t != nil {
-				t.noteHung(w.hang.replaced)
+				w.hang.heldBack = t.noteHung(w.hang.replaced)
 			}
 			for _, j := range w.hang.jobs() {
 				x.hung[j.ID] = append(x.hung[j.ID], w.hang)
@@ -157,6 +158,11 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 	}
 	x.mu.Unlock()
 	for _, h := range found {
+		if h.heldBack {
+			x.warn("held back", h.job, "a handler cannot stop until its strict pool has a free worker: if this recurs, give slow queues a lower Workers.N",
+				"it has not returned within "+x.Options.Lease.String())
+			continue
+		}
 		if h.serial != "" {
 			x.logBlocking(h.job, h.serial)
 			continue
@@ -173,8 +179,12 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 	return some
 }
 
-// addExtra starts one more worker, unless the pool has stopped or is at its limit. Executor.mu is held.
+// addExtra starts one more worker, unless the pool has stopped, is at its limit, or uses a strict
+// SharedPool. Executor.mu is held.
 func (p *pool) addExtra() bool {
+	if p.share != nil && p.share.Pool.Strict { // Workers.N then limits the slots that one queue's hung handlers keep
+		return false
+	}
 	if p.stopped() || p.extra >= openExtraWorkers+max(reservedExtraWorkers, maxHungPerTask*p.size) {
 		return false
 	}

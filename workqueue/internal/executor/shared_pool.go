@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
 
 // SharedPool limits the running handlers of several durable queues. Each handler needs a [slot].
@@ -19,11 +21,15 @@ import (
 // cannot start within shedAfter, and at once if the pool has stalled, that is, has had no free slot for
 // that long. The queue then asks for nothing until a slot is reserved for it.
 type SharedPool struct {
-	Size int
+	Size   int
+	Strict bool // it never exceeds Size; see excess.go
+
+	warned throttle.Log
 
 	mu          sync.Mutex // guards what follows, and the shares and slots; taken after the locks of a Source and an Executor
 	shares      []*Share
 	held        int      // slots, including those of handlers whose Handle call has ended
+	hung        int      // handlers that have lost their slot and still run
 	resuming    []*slot  // whose handlers have finished waiting, the oldest first
 	resumed     int      // handlers that have got a slot back within the limit
 	scratch     []*Share // for contenders
@@ -79,9 +85,11 @@ func (p *SharedPool) roughly(spare int) int {
 
 func (p *SharedPool) full() bool { return p.held >= p.Size }
 
-// assign starts the jobs that have arrived for reservations, and gives out the other free slots. It
-// returns how many are left.
+// assign resumes urgent waiters, starts the jobs that have arrived for reservations, and gives out the
+// other free slots. It returns how many are left.
 func (p *SharedPool) assign() (spare int) {
+	p.resumeUrgent()
+
 	reserved := 0
 	for _, s := range p.shares {
 		for s.reserved > 0 && !p.full() && s.start() {

@@ -20,6 +20,8 @@ type slot struct {
 	exceeded bool          // it has been taken beyond the limit to avoid the timeout
 	waits    int           // that its handler is in
 	resumed  chan struct{} // nil unless it is in SharedPool.resuming; closed when it leaves
+	admitted chan struct{} // nil unless a strict pool holds its handler back; closed when that may continue
+	urgent   bool          // it is held back although the context of its wait has ended
 }
 
 type slotKey struct{}
@@ -91,6 +93,11 @@ func (t *slot) setHeld(held bool) {
 	}
 	p.held += n
 	t.share.held += n
+
+	if held {
+		t.admit()
+		p.logExcess(t.share)
+	}
 }
 
 func (t *slot) end() {
@@ -100,6 +107,10 @@ func (t *slot) end() {
 			s.expectSuccessor(s.Pool.lastUpdate.Sub(t.began))
 		}
 		t.setHeld(false)
+		t.admit()      // goroutines may outlive their handler
+		if t.retired { // by noteHung
+			s.Pool.hung--
+		}
 		t.retired, s.ending = true, true
 		s.active--
 		if t.replaced {
@@ -108,8 +119,9 @@ func (t *slot) end() {
 	})
 }
 
-// noteHung frees the slot of a hung handler, unless it is the pool's only one.
-func (t *slot) noteHung(replaced bool) {
+// noteHung frees the slot of a hung handler, unless the pool is strict or has only one. It reports
+// whether the pool itself keeps the handler from returning.
+func (t *slot) noteHung(replaced bool) (heldBack bool) {
 	s := t.share
 	s.Pool.update(func() {
 		if t.retired {
@@ -119,11 +131,14 @@ func (t *slot) noteHung(replaced bool) {
 		if replaced {
 			s.workers++
 		}
-		if s.Pool.Size > 1 {
+		if s.Pool.Size > 1 && !s.Pool.Strict {
 			t.setHeld(false)
 			t.retired = true
+			s.Pool.hung++
 		}
+		heldBack = t.admitted != nil
 	})
+	return heldBack
 }
 
 // Suspension frees the slot of a pooled handler while it waits for other tasks, which may need that
@@ -147,6 +162,7 @@ func (s *Suspension) Begin(ctx context.Context) {
 // End waits for the next free slot. It takes one beyond the limit once ctx has ended, so that the
 // handler can stop, and when the wait puts the attempt at risk of its timeout.
 // While other goroutines of the handler still wait, it returns without a slot.
+// A strict pool makes none of these exceptions.
 func (s *Suspension) End(ctx context.Context) {
 	t := s.slot
 	if t == nil {
@@ -154,6 +170,11 @@ func (s *Suspension) End(ctx context.Context) {
 	}
 	s.slot = nil
 	p := t.share.Pool
+	if p.Strict {
+		t.resumeStrictly(ctx)
+		return
+	}
+
 	var resumed chan struct{}
 	var overdue <-chan time.Time
 	var served int // SharedPool.resumed when overdue was set
