@@ -238,6 +238,8 @@ func TestARestoreDuringAnUpgradeFromTheThirdReleaseKeepsTheReplicasEqual(t *test
 	current.requireContents(contents{tasks: enoughTasks, rounds: 1})
 	current.must("restore " + backup)
 	// The ticks may have a gap, because the schedule runs during the restore: see "Restore" in docs/operations.md.
+	// None may be stored twice, because the restore also removes the task of a tick that is submitted again.
+	old.must("ticks with-gaps")
 	require.Equal(t, enoughTasks, old.number("tasks"))
 	require.Zero(t, old.number("count rounds"))
 	requireAgreement(t, all)

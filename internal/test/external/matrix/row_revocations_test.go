@@ -31,8 +31,8 @@ func useRevocations(name string) program {
 			const maxHold = 3 * time.Second
 			asked := time.Now()
 			h, err := mutex.Lock(ctx, lock.WithMaxHold(maxHold))
-			if errors.Is(err, lock.ErrRevoked) && time.Since(asked) >= maxHold {
-				return errNotYet // the grant took longer to arrive than the hold may last
+			if errors.Is(err, lock.ErrRevoked) && c.disturbed.Load() && time.Since(asked) >= maxHold {
+				return errNotYet // a transient fault delayed the grant for longer than the hold may last
 			}
 			if err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/service"
@@ -54,14 +55,7 @@ func useServices(name string) program {
 				return err
 			}
 			if err = cmp.Or(pause(ctx, workTime), p.frees(canary.Drain(ctx, "shutting down")), pause(ctx, workTime)); err == nil {
-				left, err := catalog.Lookup(ctx, name, service.Tag(c.id))
-				// The caller's list may lag: see "Faults" in docs/services.md.
-				for err == nil && len(left) > 0 && c.disturbed.Load() {
-					if err = pause(p.ctx, workTime); err == nil {
-						left, err = catalog.Lookup(p.ctx, name, service.Tag(c.id))
-					}
-				}
-				c.check("drained", err != nil || len(left) == 0, "%+v", left)
+				checkDrained(ctx, p, catalog, name, c.id)
 			}
 			if err := errors.Join(err, p.frees(canary.Close(ctx))); err != nil {
 				return err
@@ -70,6 +64,37 @@ func useServices(name string) program {
 			return cmp.Or(err, want(len(all) == 2, "healthy instances: %+v", all))
 		}, nil
 	}
+}
+
+// maxDrainLag is how long a caller that reaches a quorum may list a drained instance during transient faults.
+// "Faults" in docs/services.md allows seconds.
+const maxDrainLag = 10 * time.Second
+
+// checkDrained checks that the caller no longer lists the drained instance with this tag.
+func checkDrained(ctx context.Context, p *process, catalog *service.Catalog, name, tag string) {
+	began := time.Now()
+	connected := began
+	left, err := catalog.Lookup(ctx, name, service.Tag(tag))
+
+	for err == nil && len(left) > 0 && p.disturbed.Load() && time.Since(connected) < maxDrainLag {
+		if !reachesQuorum(p) { // lists stay as they are without one
+			connected = time.Now()
+		}
+		if err = pause(p.ctx, workTime); err == nil {
+			left, err = catalog.Lookup(p.ctx, name, service.Tag(tag))
+		}
+	}
+
+	p.check("drained", err != nil || len(left) == 0, "still listed after %v: %+v", time.Since(began), left)
+}
+
+// reachesQuorum reports whether a linearizable read returns in time. It allows for the slowest disk of the transient faults.
+func reachesQuorum(p *process) bool {
+	ctx, cancel := context.WithTimeout(p.ctx, 5*time.Second)
+	defer cancel()
+
+	_, err := p.KV("").Get(ctx, "absent")
+	return err == nil || errors.Is(err, kv.ErrNotFound)
 }
 
 // A slowOwner takes a moment to replace a lost session. Otherwise retry timers would decide

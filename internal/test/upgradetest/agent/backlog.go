@@ -44,12 +44,12 @@ func backlogCommand(ctx context.Context, n *node.Node, command, arg string) (str
 	case "schedule":
 		return "null", ticks.Cron(ctx, "seconds", workqueue.Every(time.Second), time.Time.Unix, workqueue.RunAll)
 	case "tasks":
-		return number(countConsecutive(ctx, tasks))
-	case "ticks":
+		return number(countAscending(ctx, tasks, false))
+	case "ticks": // "ticks with-gaps" allows missing ticks, but no repeated ones
 		if schedules, err := ticks.Crons(ctx); err != nil || len(schedules) != 1 {
 			return "", errors.Join(fmt.Errorf("found %d schedules instead of 1", len(schedules)), err)
 		}
-		return number(countConsecutive(ctx, ticks))
+		return number(countAscending(ctx, ticks, arg == "with-gaps"))
 	case "hold": // four workers whose tasks never end
 		go func() {
 			log.Print(tasks.Handle(context.WithoutCancel(ctx), hold, workqueue.Workers{N: 4, Drain: time.Millisecond}))
@@ -90,8 +90,9 @@ func submitNumbers(ctx context.Context, q *workqueue.Queue[int64], count int64) 
 	return nil
 }
 
-// countConsecutive counts the tasks of a queue. It fails if their payloads skip or repeat a number.
-func countConsecutive(ctx context.Context, q *workqueue.Queue[int64]) (int64, error) {
+// countAscending counts the tasks of a queue. It fails if their payloads repeat a number or go back,
+// or if they skip one without allowGaps.
+func countAscending(ctx context.Context, q *workqueue.Queue[int64], allowGaps bool) (int64, error) {
 	var count, previous int64
 	for task, err := range q.List(ctx, workqueue.Filter{}) {
 		if err != nil {
@@ -101,7 +102,9 @@ func countConsecutive(ctx context.Context, q *workqueue.Queue[int64]) (int64, er
 		if err := task.Payload(&payload); err != nil {
 			return 0, err
 		}
-		if count > 0 && payload != previous+1 {
+
+		follows := payload == previous+1 || (allowGaps && payload > previous)
+		if count > 0 && !follows {
 			return 0, fmt.Errorf("task %s has the payload %d after %d", task.ID, payload, previous)
 		}
 		count, previous = count+1, payload
