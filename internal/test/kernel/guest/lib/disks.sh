@@ -69,6 +69,9 @@ break_file() {
 	done </tmp/extents >/tmp/table
 	echo "$next $((DISK_SECTORS - next)) linear $device $next" >>/tmp/table
 	replace_table $1 "$(cat /tmp/table)"
+
+	# A flush goes to every part of the table, and recent kernels would fail it. This makes the kernel send none.
+	echo 'write through' >"/sys/block/dm-$(dmsetup info -c --noheadings -o minor $1)/queue/write_cache"
 }
 
 repair_disks() {
