@@ -27,16 +27,19 @@ func (f osFile) Preallocate(bytes int64) error {
 	return f.pathError("fallocate", err)
 }
 
-// ReadDisk uses direct I/O, which leaves the cached pages as they are. Where the file system does not
-// support that, or b is not aligned for it, ReadDisk has to drop them.
+// ReadDisk uses direct I/O, for which b and at must be aligned.
 func (f osFile) ReadDisk(b []byte, at int64) (n int, err error) {
 	err = f.retry(func(fd int) error {
+		if !hasDirectIO(fd) {
+			return errors.ErrUnsupported
+		}
+
 		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
 		if err == nil {
 			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags|unix.O_DIRECT)
 		}
 		if err != nil {
-			return errors.ErrUnsupported
+			return err
 		}
 
 		n, err = unix.Pread(fd, b, at)
@@ -45,15 +48,20 @@ func (f osFile) ReadDisk(b []byte, at int64) (n int, err error) {
 	})
 
 	switch {
-	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.EINVAL):
-		f.Uncache()
-		return f.ReadAt(b, at)
 	case err != nil:
 		return 0, f.pathError("read", err)
 	case n < len(b):
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// hasDirectIO asks the kernel, which answers since Linux 6.1. Trying is not enough: with encryption or
+// data=journal, ext4 accepts O_DIRECT and then reads the cache.
+func hasDirectIO(fd int) bool {
+	var stat unix.Statx_t
+	err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &stat)
+	return err == nil && stat.Mask&unix.STATX_DIOALIGN != 0 && stat.Dio_offset_align != 0
 }
 
 // Uncache ignores errors, because a system that refuses the advice is still usable.

@@ -1,6 +1,9 @@
 package vfs
 
-import "bytes"
+import (
+	"bytes"
+	"errors"
+)
 
 const (
 	repairPage = 4 << 10 // bytes that are compared and rewritten together
@@ -8,6 +11,9 @@ const (
 
 	alignedBytes = 64 << 10 // Go aligns buffers from this size on as direct I/O needs them
 )
+
+var errUnrepaired = errors.New("after an earlier disk error, writes to the file do not reach the disk: " +
+	"stop other programs that have it open and start again, or else remount the file system")
 
 // Repair makes want, the contents that the caller has read from the start of f, durable, and makes f
 // safe to write. It reports whether the disk held anything else, which means that an earlier write
@@ -18,9 +24,12 @@ func Repair(f File, want []byte) (repaired bool, err error) {
 	if err := f.Sync(); err != nil {
 		return false, err
 	}
-	missing := missingPages(f, want)
 
 	// This is enough on most systems. If the disk still fails, the cache keeps the only good copy.
+	missing, direct := missingPages(f.ReadDisk, want)
+	if !direct {
+		missing = nil
+	}
 	if err := rewrite(f, want, missing); err != nil {
 		return false, err
 	}
@@ -28,22 +37,39 @@ func Repair(f File, want []byte) (repaired bool, err error) {
 	// On recent ext4, the failed pages lose all writes until they are dropped. That includes pages
 	// of zeros, which do not differ from the disk yet.
 	f.Uncache()
-	return len(missing) > 0, rewrite(f, want, missing)
+	if direct && len(missing) == 0 {
+		return false, nil
+	}
+
+	dropped, _ := missingPages(f.ReadAt, want) // want is the last copy of an unreadable page, too
+	if err := rewrite(f, want, dropped); err != nil {
+		return false, err
+	}
+
+	// The kernel keeps pages that another program has mapped.
+	if left, ok := missingPages(f.ReadDisk, want); ok && len(left) > 0 {
+		return false, errUnrepaired
+	}
+	return len(missing)+len(dropped) > 0, nil
 }
 
-// missingPages returns the offsets of the pages of want that the disk does not have, or cannot read.
-func missingPages(f File, want []byte) (offsets []int) {
+// missingPages returns the offsets of the pages of want that read does not return, and whether it could read all of them.
+func missingPages(read func(b []byte, at int64) (int, error), want []byte) (offsets []int, readAll bool) {
 	buf := make([]byte, min((len(want)/alignedBytes+1)*alignedBytes, repairRead))
-	for from := 0; from < len(want); from += len(buf) {
-		n, _ := f.ReadDisk(buf, int64(from))
+	readAll = true
 
-		for at := from; at < min(from+len(buf), len(want)); at += repairPage {
+	for from := 0; from < len(want); from += len(buf) {
+		to := min(from+len(buf), len(want))
+		n, _ := read(buf, int64(from))
+		readAll = readAll && from+n >= to
+
+		for at := from; at < to; at += repairPage {
 			if !bytes.HasPrefix(buf[min(at-from, n):n], pageAt(want, at)) {
 				offsets = append(offsets, at)
 			}
 		}
 	}
-	return offsets
+	return offsets, readAll
 }
 
 func rewrite(f File, want []byte, offsets []int) error {

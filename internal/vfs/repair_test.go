@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"bytes"
+	"errors"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -63,9 +64,29 @@ func TestWriteFileDoesNotTrustALeftoverTemporaryFile(t *testing.T) {
 	require.Equal(t, "new", string(afterReboot(t, m, "d/f")))
 }
 
+type bufferedFile struct{ File }
+
+func (bufferedFile) ReadDisk([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+
+type mappedFile struct{ File }
+
+func (mappedFile) Uncache() {}
+
+func TestRepairFailsUntilTheFailedPagesCanBeDropped(t *testing.T) {
+	m, want := NewMem(), []byte("data")
+	f := failedFile(t, m, "d/f", want)
+
+	_, err := Repair(mappedFile{f}, want)
+	require.ErrorIs(t, err, errUnrepaired)
+
+	_, err = Repair(f, want)
+	require.NoError(t, err)
+	require.Equal(t, want, afterReboot(t, m, "d/f"))
+}
+
 func TestRepairStoresWhatOnlyTheCacheHas(t *testing.T) {
 	want := bytes.Repeat([]byte("data "), repairRead/4)
-	for _, disk := range []string{"recent ext4", "older ext4", "unreadable"} {
+	for _, disk := range []string{"recent ext4", "older ext4", "unreadable", "no direct I/O"} {
 		m := NewMem()
 		if disk == "older ext4" {
 			m.ExposeStaleBlocks()
@@ -80,8 +101,11 @@ func TestRepairStoresWhatOnlyTheCacheHas(t *testing.T) {
 		require.True(t, bytes.Equal(want, cached), "%s: a failed repair has dropped the cache", disk)
 
 		m.Fault(nil)
-		if disk == "unreadable" {
+		switch disk {
+		case "unreadable":
 			failAll(m, OpRead)
+		case "no direct I/O":
+			f = bufferedFile{f}
 		}
 		repaired, err := Repair(f, want)
 		require.NoError(t, err)
@@ -100,18 +124,14 @@ func TestRepairLeavesAnIntactFileAloneAndUsable(t *testing.T) {
 		_, err = f.WriteAt(want, 0)
 		require.NoError(t, err)
 
-		repaired, err := Repair(f, want)
-		require.NoError(t, err)
-		require.False(t, repaired, "%d bytes", size)
+		for _, f := range []File{f, bufferedFile{f}, mappedFile{f}} {
+			repaired, err := Repair(f, want)
+			require.NoError(t, err)
+			require.False(t, repaired, "%T of %d bytes", f, size)
+		}
 
-		// Direct I/O would refuse both, because they are not aligned.
 		_, err = f.WriteAt([]byte("odd"), 1)
-		require.NoError(t, err)
-		require.NoError(t, f.Sync())
-		got := make([]byte, 3)
-		_, err = f.ReadDisk(got, 1)
-		require.NoError(t, err)
-		require.Equal(t, "odd", string(got))
+		require.NoError(t, err, "direct I/O, which refuses an unaligned write, is still on")
 		require.NoError(t, f.Close())
 	}
 }

@@ -87,8 +87,8 @@ type File interface {
 	// their room: on file systems that overwrite in place, writing them cannot meet a
 	// full disk. It never shortens.
 	Preallocate(bytes int64) error
-	// ReadDisk is ReadAt past the system's cache, where that is possible. The file must be
-	// synced, and nothing else may use it during the call.
+	// ReadDisk is ReadAt past the system's cache, which it leaves as it is. It fails where that is not
+	// possible. The file must be synced, and nothing else may use it during the call.
 	ReadDisk(b []byte, at int64) (int, error)
 	// Uncache drops the file's clean pages from the system's cache, where that is possible.
 	// Bytes whose sync has failed are then gone, and reads return what the disk holds.
