@@ -319,7 +319,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Tasks of {{ $labels.queue }} are dead or were cancelled.
-          description: List them, fix the cause, and redrive them.
+          description: List them, fix the cause, and redrive them. For the queue of a saga, use 'clatter sagas redrive'.
 
       - alert: ClatterDeadTasksNearLimit
         expr: |

@@ -25,7 +25,8 @@ import (
 //
 // A successful call erases the fields of the run's state that T lacks. Handle first logs up to eight of their
 // names, once a minute. It leaves out fields that hold only zero values, even behind a pointer or in a map,
-// and does not look into types that have their own decoder.
+// and does not look into types that have their own decoder. It can wrongly name a key that only a type's own encoder
+// writes, or whose msgpack name has a colon, a comma or a leading space.
 func (s *Saga[T]) Handle(ctx context.Context, w workqueue.Workers) error {
 	sweeping, stop := context.WithCancel(ctx)
 	var sweeper sync.WaitGroup

@@ -28,6 +28,8 @@ func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSe
 		what = "the oldest " + countOf(s.Limit, "task")
 	case s.Limit > 0 && more:
 		what = "up to " + countOf(s.Limit, "task")
+	case more && n == 0:
+		what = "an unknown number of tasks"
 	case more:
 		what = "at least " + what
 	}
