@@ -51,7 +51,7 @@ func (a *Activity) metrics(t *exposition) {
 		t.sample(float64(q.Attempts.Undecodable), q.Queue, "undecodable")
 	}
 	queues.add("gauge", "clatter_task_oldest_running_seconds", "Age of the oldest attempt that runs on this node; 0 if there is none.", func(q QueueActivity) float64 { return q.OldestRunning.Seconds() })
-	queues.add("gauge", "clatter_task_blocking_handlers", "Hung handlers on this node that keep other tasks from starting, because a limit of 1 applies.", func(q QueueActivity) float64 { return float64(q.Blocking) })
+	queues.add("gauge", "clatter_task_blocking_handlers", "Hung handlers on this node that keep other tasks from starting, because a limit of 1 or a strict pool applies.", func(q QueueActivity) float64 { return float64(q.Blocking) })
 	queues.add("counter", "clatter_task_dead_dropped_total", "Dead tasks that a limit has dropped early. The Raft leader counts those of durable queues.", func(q QueueActivity) float64 { return float64(q.DeadDropped) })
 	queues.add("gauge", "clatter_task_volatile_dead_ratio", "Use of the limit on the dead tasks of a volatile queue. The oldest are dropped at 1.", func(q QueueActivity) float64 { return float64(q.DeadPercent) / 100 })
 	queues.add("gauge", "clatter_task_volatile_lost_together", "Volatile tasks of this node that have lost three workers together, the last one within an hour.", func(q QueueActivity) float64 { return float64(q.LostTogether) })

@@ -22,10 +22,10 @@ func NewPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n}} }
 // limit, such as memory. A handler still frees its worker while it waits for a task. The costs are:
 //
 //   - A wait returns only when a worker is free, even after its context has ended, so the attempt can time out.
-//   - Concurrent waits of one handler return together, so one must not depend on what follows another.
 //   - A hung handler keeps its worker, so n of them block all queues of the pool.
 //
-// No pool can limit a goroutine that keeps working while another one of the same handler waits.
+// No pool can limit a goroutine that works while another one of the same handler waits, so join all waits
+// before the work that the size protects.
 func NewStrictPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n, Strict: true}} }
 
 const maxWeight = 1_000_000

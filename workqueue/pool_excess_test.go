@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -89,6 +88,7 @@ func TestHungHandlersExceedAPoolWithOneWarningUnlessItIsStrict(t *testing.T) {
 					requireEnd(t, other.Queue, id, "done", 1)
 				}
 				require.Equal(t, c.peak, all.now().peak)
+				require.Equal(t, c.pool.shared.Strict, strings.Contains(log.String(), "Workers.Pool is strict"))
 
 				release()
 				pass(time.Second)
@@ -111,17 +111,11 @@ func TestForkJoinStaysWithinAStrictPool(t *testing.T) {
 				children := q.Queue
 				q = handleQueue(t, nodes[0], level, Config{}, Workers{Pool: pool, N: 4, Priority: 1}, func(ctx context.Context, task *Task[load]) error {
 					var forks sync.WaitGroup
-					var joined atomic.Int32
 					for range 3 {
-						forks.Go(func() {
-							assert.NoError(t, submitAndWait(ctx, children))
-							if joined.Add(1) == 1 {
-								assert.NoError(t, work(ctx, task))
-							}
-						})
+						forks.Go(func() { assert.NoError(t, submitAndWait(ctx, children)) })
 					}
 					forks.Wait()
-					return nil
+					return work(ctx, task)
 				})
 			}
 
@@ -171,5 +165,41 @@ func TestAWaiterOfAStrictPoolStopsWithoutAQuorum(t *testing.T) {
 		defer w.set(func() { w.noQuorum = false })
 		pass(2 * time.Second)
 		require.Len(t, returned, 1)
+	})
+}
+
+func TestAHandlerOfAStrictPoolCanActOnTheFirstOfItsWaits(t *testing.T) {
+	poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		slow := handleQueue(t, nodes[0], "slow", Config{}, Workers{}, working(time.Hour))
+		fast := handleQueue(t, nodes[0], "fast", Config{}, Workers{}, working(time.Second))
+		returned := make(chan error, 2)
+		parent := handleQueue(t, nodes[0], "parent", Config{}, Workers{Pool: NewStrictPool(2)}, func(ctx context.Context, _ *Task[load]) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			go func() { returned <- submitAndWait(ctx, slow.Queue) }()
+			returned <- submitAndWait(ctx, fast.Queue)
+			return nil
+		})
+
+		parent.fill(t, 1)
+		pass(3 * time.Second)
+		require.Len(t, returned, 2)
+	})
+}
+
+func TestAWaiterThatOnlyStopsIsNoExcess(t *testing.T) {
+	poolBubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		log, pool := recordPoolLog(nodes[0]), NewPool(2)
+		child := handleQueue(t, nodes[0], "child", Config{}, Workers{}, working(time.Hour))
+		parent := handleQueue(t, nodes[0], "parent", Config{}, Workers{Pool: pool, Drain: time.Second}, func(ctx context.Context, _ *Task[load]) error {
+			return submitAndWait(ctx, child.Queue)
+		})
+		parent.fill(t, 1)
+		pass(time.Second)
+		occupy(t, nodes[0], pool, time.Minute)
+
+		parent.stop()
+		pass(time.Second)
+		require.NotContains(t, log.String(), excessWarning)
 	})
 }

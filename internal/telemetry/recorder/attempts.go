@@ -32,7 +32,7 @@ func (q *Queue) Ended(o Outcome, n uint64) {
 }
 
 // CountBlocking adds n to the hung handlers that keep other tasks from starting, because a limit of
-// one applies.
+// one or a strict pool applies.
 func (q *Queue) CountBlocking(n int64) {
 	if q != nil {
 		q.Blocking.Add(n)

@@ -66,7 +66,7 @@ type Attempts struct {
 	Queue         string        `json:"queue"`
 	Failing       uint64        `json:"failing,omitempty"` // recent failures since the last success
 	OldestRunning time.Duration `json:"oldest_running_ns,omitempty"`
-	Blocking      int           `json:"blocking,omitempty"`     // hung handlers under a limit of 1
+	Blocking      int           `json:"blocking,omitempty"`     // hung handlers under a limit of 1 or in a strict pool
 	DeadDropped   uint64        `json:"dead_dropped,omitempty"` // as in node.QueueActivity, but 0 a day after the last drop
 	DeadPercent   int           `json:"dead_percent,omitempty"`
 	LostTogether  int           `json:"lost_together,omitempty"` // volatile tasks

@@ -14,13 +14,15 @@ import (
 // serial pool gets no extra worker, and a task keeps its claim under a Concurrency of one. Such
 // a handler blocks other tasks until it returns, which the log and the metrics show.
 
-// serialLimit names the limit of one that makes the workers serial, or is empty.
+// serialLimit names the limit that also holds for hung workers, or is empty. A strict pool counts like a limit of one.
 func (w PoolOptions) serialLimit() string {
 	switch {
 	case w.Share != nil && w.Share.Pool.Size == 1:
 		return "Workers.Pool has 1 worker"
 	case w.Serial:
 		return "Workers.N is 1"
+	case w.Share != nil && w.Share.Pool.Strict:
+		return "Workers.Pool is strict"
 	}
 	return ""
 }

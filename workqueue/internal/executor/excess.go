@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"context"
 	"slices"
 	"time"
 )
@@ -9,9 +8,12 @@ import (
 // A SharedPool exceeds its size for a waiter whose context has ended or whose timeout is near, and beside
 // a hung handler. It logs that. A strict pool makes the handlers wait instead.
 
-const excessLogInterval = time.Minute
+const (
+	excessLogInterval = time.Minute
+	stopGrace         = 100 * time.Millisecond // for a handler that only returns the error of its wait
+)
 
-// logExcess warns if the slot that s has just taken is beyond the pool's size. The caller holds p.mu, so
+// logExcess warns if the pool is beyond its size, naming the queue of s. The caller holds p.mu, so
 // the line is written in the background.
 func (p *SharedPool) logExcess(s *Share) {
 	running, hung := p.held+p.hung, p.hung
@@ -34,44 +36,31 @@ func (p *SharedPool) logExcess(s *Share) {
 	})
 }
 
-// resumeStrictly ends a wait in a strict pool. It returns when the handler has its slot again, or has returned.
-//
-// Only the last of a handler's concurrent waits asks for the slot. An earlier one would keep it from
-// the tasks that the others still wait for.
-func (t *slot) resumeStrictly(ctx context.Context) {
+// resumeToStop serves a waiter whose context has ended. A strict pool gives it the next free slot. Any other pool
+// gives it one at once, and logs that only if the handler keeps running. The caller holds the pool's mutex.
+func (t *slot) resumeToStop() {
+	t.urgent = true
 	p := t.share.Pool
-	var admitted chan struct{}
-	p.update(func() {
-		t.waits--
-		if t.retired {
-			return
-		}
-		if t.admitted == nil {
-			t.admitted = make(chan struct{})
-		}
-		admitted = t.admitted
-		if t.waits == 0 {
-			t.resumed, p.resuming = make(chan struct{}), append(p.resuming, t)
-		}
-	})
-	if admitted == nil {
+	if p.Strict {
 		return
 	}
 
-	select {
-	case <-admitted:
-	case <-ctx.Done():
-		p.update(func() { t.urgent = t.urgent || t.admitted == admitted })
-		<-admitted
-	}
+	t.setHeld(true)
+	time.AfterFunc(stopGrace, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if t.held && !t.share.executor.closed.Load() {
+			p.logExcess(t.share)
+		}
+	})
 }
 
-// admit lets the calls of resumeStrictly return.
-func (t *slot) admit() {
-	if t.admitted != nil {
-		close(t.admitted)
-		t.admitted, t.urgent = nil, false
-	}
+// heldBack reports whether a strict pool itself keeps the handler from returning.
+func (t *slot) heldBack() bool {
+	p := t.share.Pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.Strict && t.resumed != nil
 }
 
 // resumeUrgent gives free slots to the waiters of a strict pool whose context has ended. They also take

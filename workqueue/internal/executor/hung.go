@@ -136,14 +136,19 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 		}
 		some = true
 		if w.hang == nil {
-			w.hang = &hang{job: j, batch: w.hungWith, serial: w.pool.serial}
-			if w.hang.serial != "" {
+			t := w.slot.Load()
+			w.hang = &hang{job: j, batch: w.hungWith}
+			switch {
+			case t != nil && t.heldBack():
+				w.hang.heldBack = true
+			case w.pool.serial != "":
+				w.hang.serial = w.pool.serial
 				w.pool.countHung(1)
-			} else {
+			default:
 				w.hang.replaced = w.pool.addExtra()
 			}
-			if t := w.slot.Load(); t != nil {
-				w.hang.heldBack = t.noteHung(w.hang.replaced)
+			if t != nil {
+				t.noteHung(w.hang.replaced)
 			}
 			for _, j := range w.hang.jobs() {
 				x.hung[j.ID] = append(x.hung[j.ID], w.hang)
@@ -179,12 +184,8 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 	return some
 }
 
-// addExtra starts one more worker, unless the pool has stopped, is at its limit, or uses a strict
-// SharedPool. Executor.mu is held.
+// addExtra starts one more worker, unless the pool has stopped or is at its limit. Executor.mu is held.
 func (p *pool) addExtra() bool {
-	if p.share != nil && p.share.Pool.Strict { // Workers.N then limits the slots that one queue's hung handlers keep
-		return false
-	}
 	if p.stopped() || p.extra >= openExtraWorkers+max(reservedExtraWorkers, maxHungPerTask*p.size) {
 		return false
 	}

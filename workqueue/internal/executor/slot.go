@@ -20,8 +20,7 @@ type slot struct {
 	exceeded bool          // it has been taken beyond the limit to avoid the timeout
 	waits    int           // that its handler is in
 	resumed  chan struct{} // nil unless it is in SharedPool.resuming; closed when it leaves
-	admitted chan struct{} // nil unless a strict pool holds its handler back; closed when that may continue
-	urgent   bool          // it is held back although the context of its wait has ended
+	urgent   bool          // the context of its last wait has ended
 }
 
 type slotKey struct{}
@@ -94,8 +93,7 @@ func (t *slot) setHeld(held bool) {
 	p.held += n
 	t.share.held += n
 
-	if held {
-		t.admit()
+	if held && !t.urgent {
 		p.logExcess(t.share)
 	}
 }
@@ -107,7 +105,6 @@ func (t *slot) end() {
 			s.expectSuccessor(s.Pool.lastUpdate.Sub(t.began))
 		}
 		t.setHeld(false)
-		t.admit()      // goroutines may outlive their handler
 		if t.retired { // by noteHung
 			s.Pool.hung--
 		}
@@ -119,9 +116,8 @@ func (t *slot) end() {
 	})
 }
 
-// noteHung frees the slot of a hung handler, unless the pool is strict or has only one. It reports
-// whether the pool itself keeps the handler from returning.
-func (t *slot) noteHung(replaced bool) (heldBack bool) {
+// noteHung frees the slot of a hung handler, unless the pool is strict or has only one.
+func (t *slot) noteHung(replaced bool) {
 	s := t.share
 	s.Pool.update(func() {
 		if t.retired {
@@ -136,9 +132,7 @@ func (t *slot) noteHung(replaced bool) (heldBack bool) {
 			t.retired = true
 			s.Pool.hung++
 		}
-		heldBack = t.admitted != nil
 	})
-	return heldBack
 }
 
 // Suspension frees the slot of a pooled handler while it waits for other tasks, which may need that
@@ -160,9 +154,8 @@ func (s *Suspension) Begin(ctx context.Context) {
 }
 
 // End waits for the next free slot. It takes one beyond the limit once ctx has ended, so that the
-// handler can stop, and when the wait puts the attempt at risk of its timeout.
-// While other goroutines of the handler still wait, it returns without a slot.
-// A strict pool makes none of these exceptions.
+// handler can stop, and when the wait puts the attempt at risk of its timeout. A strict pool does neither.
+// While other goroutines of the handler still wait, it returns without a slot, which their tasks may need.
 func (s *Suspension) End(ctx context.Context) {
 	t := s.slot
 	if t == nil {
@@ -170,10 +163,6 @@ func (s *Suspension) End(ctx context.Context) {
 	}
 	s.slot = nil
 	p := t.share.Pool
-	if p.Strict {
-		t.resumeStrictly(ctx)
-		return
-	}
 
 	var resumed chan struct{}
 	var overdue <-chan time.Time
@@ -182,24 +171,27 @@ func (s *Suspension) End(ctx context.Context) {
 		t.waits--
 		if t.waits == 0 && !t.retired {
 			resumed, overdue, served = make(chan struct{}), t.overdue(ctx), p.resumed
+			t.urgent = false
 			t.resumed, p.resuming = resumed, append(p.resuming, t)
 		}
 	})
 	if resumed == nil {
 		return
 	}
-	for {
+
+	for done := ctx.Done(); ; {
 		select {
 		case <-resumed:
 			return
 		case <-overdue:
-		case <-ctx.Done():
+		case <-done:
+			done = nil
 		}
 		p.update(func() {
 			switch {
 			case t.resumed != resumed:
 			case ctx.Err() != nil:
-				t.setHeld(true)
+				t.resumeToStop()
 			case p.resumed-served > slices.Index(p.resuming, t): // at this rate, its turn comes in time
 				overdue, served = t.overdue(ctx), p.resumed
 			default:
@@ -212,10 +204,10 @@ func (s *Suspension) End(ctx context.Context) {
 
 // overdue returns a channel that fires when a handler may have to stop waiting for its slot in order not to time out.
 // Nobody knows how much work it has left, so it keeps half of its remaining time. The channel is nil for an
-// attempt without a timeout, and in a pool of one, which programs use as a lock.
+// attempt without a timeout, in a strict pool, and in a pool of one, which programs use as a lock.
 func (t *slot) overdue(ctx context.Context) <-chan time.Time {
 	deadline, limited := ctx.Value(timeoutKey{}).(time.Time)
-	if !limited || t.share.Pool.Size == 1 {
+	if !limited || t.share.Pool.Strict || t.share.Pool.Size == 1 {
 		return nil
 	}
 	patience := time.Until(deadline) / 2
