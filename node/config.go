@@ -210,8 +210,8 @@ type Config struct {
 	// MemoryBytes is the value of [LimitMemoryBytes] for a cluster that has none, at least 64 MiB. The
 	// node sets it in the background once it votes and the cluster serves calls, which is after any restore
 	// from Backups. A cluster that has another value keeps it, and the log warns; change it with
-	// [Admin.SetLimit]. Nodes that never vote ignore it. See docs/limits.md for the memory that it
-	// needs. Default 0, which sets nothing, as does exactly 1 TiB.
+	// [Admin.SetLimit]. Nodes that never vote ignore it. Use twice the size of your data, and see docs/limits.md
+	// for the memory that this needs. Default 0, which sets nothing, as does exactly 1 TiB.
 	MemoryBytes int64
 
 	// Logger receives what happens. Default slog.Default().

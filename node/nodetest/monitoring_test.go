@@ -226,10 +226,11 @@ func (s *scraped) expect(t *testing.T, queries ...string) {
 	promtool(t, "", "test", "rules", path)
 }
 
-// alertFaults has, for each alert, a fault that fires it and no other alert.
+// alertFaults has, for each alert, a fault that fires it and no other alert, except one that it implies.
 var alertFaults = []struct {
-	alert string
-	fault func(s *scraped)
+	alert   string
+	implies string
+	fault   func(s *scraped)
 }{
 	{alert: "NoRaftLeader", fault: func(s *scraped) {
 		s.Isolate(3)
@@ -321,6 +322,13 @@ var alertFaults = []struct {
 			put(s.t, s.client, strconv.Itoa(i), strings.Repeat("v", 1<<20))
 		}
 		s.run(2*time.Minute, nil)
+	}},
+	{alert: "MemoryStuck", implies: "MemoryNearlyFull", fault: func(s *scraped) {
+		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitMemoryBytes, 64<<20))
+		for i := range 41 {
+			put(s.t, s.client, strconv.Itoa(i), strings.Repeat("v", 1<<20))
+		}
+		s.run(9*time.Minute, nil)
 	}},
 	{alert: "MemoryAtRisk", fault: func(s *scraped) {
 		s.Crash(s.follower)
@@ -464,7 +472,7 @@ func TestMonitoringFiresEveryAlert(t *testing.T) {
 		delete(untested, c.alert)
 		t.Run(c.alert, func(t *testing.T) {
 			t.Parallel()
-			others := fmt.Sprintf(`ALERTS{alertstate="firing",alertname!="Clatter%s"}`, c.alert)
+			others := fmt.Sprintf(`ALERTS{alertstate="firing",alertname!~"Clatter(%s|%s)"}`, c.alert, c.implies)
 			record(t, c.fault).expect(t,
 				fmt.Sprintf(`count(ALERTS{alertstate="firing",alertname="Clatter%s"}) > bool 0`, c.alert),
 				others+" or absent(count("+others+"))")
@@ -498,6 +506,38 @@ func TestMonitoringNamesTheSizesForTheSmallestReplica(t *testing.T) {
 	}
 	doc, err := json.Marshal(object{"rule_files": []string{rules}, "tests": tests})
 	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "test.yml")
+	require.NoError(t, os.WriteFile(path, doc, 0o600))
+	promtool(t, "", "test", "rules", path)
+}
+
+func TestMonitoringNamesWhatHoldsAStuckCluster(t *testing.T) {
+	rules, err := filepath.Abs("../alerts.yml")
+	require.NoError(t, err)
+	firing := []object{{
+		"exp_labels": object{"job": "shop", "severity": "critical", "holder": "queue", "name": `a"b`},
+		"exp_annotations": object{
+			"summary": `The cluster shop is stuck: its memory is full and does not drain. 40MiB are held by queue "a\"b".`,
+			"description": "Start missing workers, or raise memory_bytes if all voters and standbys have the memory, before you delete anything. " +
+				"'clatter doctor' has the commands; see docs/full-cluster.md.",
+		},
+	}}
+
+	doc, err := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{{
+		"interval": "30s",
+		"input_series": []object{
+			{"series": `clatter_memory_stuck_bytes{job="shop",instance="n0",holder="queue",name="a\"b"}`, "values": "41943040+0x3 stale"},
+			{"series": `clatter_state_stale{job="shop",instance="n0"}`, "values": "0 0 1 0 0 0 0"},
+			{"series": `clatter_memory_stuck_bytes{job="shop",instance="isolated",holder="keys"}`, "values": "1+0x6"},
+			{"series": `clatter_state_stale{job="shop",instance="isolated"}`, "values": "1+0x6"},
+		},
+		"alert_rule_test": []object{
+			{"eval_time": "1m", "alertname": "ClatterMemoryStuck", "exp_alerts": firing}, // during an election
+			{"eval_time": "3m", "alertname": "ClatterMemoryStuck"},
+		},
+	}}})
+	require.NoError(t, err)
+
 	path := filepath.Join(t.TempDir(), "test.yml")
 	require.NoError(t, os.WriteFile(path, doc, 0o600))
 	promtool(t, "", "test", "rules", path)

@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/sizing"
+	"github.com/clatter-go/clatter/node/internal/stuck"
 )
 
 // MethodStatus is answered with a JSON object: node.Status under "raft", and the fields of
@@ -37,6 +38,9 @@ type Details struct {
 
 	MemoryBytes int64          `json:"memory_bytes,omitempty"` // of its node.Config
 	Memory      sizing.Process `json:"memory,omitzero"`        // 0.5.0 and older leave both out
+
+	// Stuck is set while its replica is full and does not drain. 0.6.0 and older leave it out.
+	Stuck *stuck.Report `json:"stuck,omitempty"`
 
 	// HasStore and RestoreManually describe its node.BackupConfig. 0.5.0 and older leave both out.
 	HasStore        bool `json:"has_store,omitempty"`

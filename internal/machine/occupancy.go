@@ -1,0 +1,81 @@
+package machine
+
+import (
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/tasktable"
+)
+
+// SagaPrefix begins the keys and the queues of package saga.
+const SagaPrefix = "clatter.saga/"
+
+const (
+	occupancyPage = 4096     // keys that one call of AddKeyOccupancy visits
+	largestRun    = 80 << 10 // about the memory of a saga's run with the largest state
+)
+
+var unescapeSaga = strings.NewReplacer("%25", "%", "%2F", "/")
+
+// QueueOccupancy is a queue's part of an [Occupancy].
+type QueueOccupancy = tasktable.QueueOccupancy
+
+// Occupancy estimates what holds the memory of a full cluster, in bytes. It is only for observers: no rule depends on it.
+type Occupancy struct {
+	Limit, Stored int64
+	Excess        int64 // what must be freed before tasks of any size are admitted
+	RefusesSteps  bool  // a saga may be unable to record a step
+
+	Queues             map[string]QueueOccupancy
+	Runs, FinishedRuns map[string]int64 // by saga
+	Keys               int64            // all other keys
+	Expiring           int64            // the keys and finished runs that expire within an hour
+}
+
+// Occupancy returns nil, in constant time, unless the cluster is full. [Machine.AddKeyOccupancy] completes the result.
+func (m *Machine) Occupancy() *Occupancy {
+	if !m.memoryExhausted() {
+		return nil
+	}
+
+	used := m.sharedMemory()
+	return &Occupancy{
+		Limit: int64(m.limit.Memory), Stored: int64(m.storedMemory()),
+		Excess:       int64(used + table.Allocated(command.MaxTxnBytes) - m.memoryFor(command.BacklogShare, command.NoHeadroom)),
+		RefusesSteps: used+largestRun > m.memoryFor(command.DataShare, command.WorkHeadroom),
+		Queues:       m.tasks.Occupancy(m.clock, m.wall),
+		Runs:         map[string]int64{}, FinishedRuns: map[string]int64{},
+	}
+}
+
+// AddKeyOccupancy adds one page of keys to o, so that entries can be applied between the pages. It
+// returns the key that begins the next page, or "" after the last.
+func (m *Machine) AddKeyOccupancy(o *Occupancy, from string) (next string) {
+	visited := 0
+	for r := range m.keys.byName.From(0, from) {
+		if visited == occupancyPage {
+			return strings.Clone(r.Key)
+		}
+		visited++
+
+		size := int64(table.Allocated(recordSize(r)) + keyMemory)
+		if r.Due != 0 && r.Left(m.clock, m.now()) <= uint64(time.Hour) {
+			o.Expiring += size
+		}
+
+		rest, ofSaga := strings.CutPrefix(r.Key, SagaPrefix)
+		if !ofSaga {
+			o.Keys += size
+			continue
+		}
+		runs := o.Runs
+		if r.Due != 0 {
+			runs = o.FinishedRuns
+		}
+		name, _, _ := strings.Cut(rest, "/")
+		runs[strings.Clone(unescapeSaga.Replace(name))] += size
+	}
+	return ""
+}

@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/sizing"
+	"github.com/clatter-go/clatter/node/internal/stuck"
+)
+
+// checkStuck reports a cluster that does not drain at its limit on memory, and returns whether it did.
+// One replica's word is enough, because another may have started too recently to know.
+func (e *examination) checkStuck(memory node.LimitUsage) bool {
+	i := slices.IndexFunc(e.views, func(v *nodeView) bool { return v.Stuck != nil && v.Raft.Leader != "" && v.Stuck.Limit == memory.Max })
+	if i < 0 || !memory.Full {
+		return false
+	}
+	r := e.views[i].Stuck
+
+	var subject string
+	var harmless, destructive []string
+	for _, h := range r.Holders {
+		harmless, destructive = append(harmless, harmlessStep(h)), append(destructive, lastResort(h))
+		if subject == "" {
+			subject = h.Name
+		}
+	}
+
+	steps := slices.Concat(harmless, []string{e.raiseStep(r)}, destructive, []string{"See docs/full-cluster.md."})
+	steps = slices.DeleteFunc(steps, func(step string) bool { return step == "" })
+	e.reportOn(subject, Error, "memory_stuck", strings.Join(steps, " "),
+		"The cluster is stuck: its memory_bytes of %s is full and does not drain. %s", sizing.Format(r.Limit), r)
+	return true
+}
+
+// harmlessStep returns what may free the memory without a higher limit or a loss, or "".
+func harmlessStep(h stuck.Holder) string {
+	queue := h.Name
+	if h.Kind == stuck.Saga {
+		queue = sagaQueues + h.Name
+	}
+
+	switch {
+	case h.Cause == stuck.Paused:
+		return "If the queue may continue, run " + Command("queues resume", queue) + "."
+	case h.Cause == stuck.NotStarted:
+		return "Start the missing workers; " + Command("queues list") + " shows the queues that have tasks."
+	case h.Kind == stuck.Saga:
+		return "See what the runs wait for with " + Command("sagas list", h.Name) + "."
+	case h.Cause == stuck.Unfinished:
+		return "Look for errors in the workers' logs and with " + Command("tasks list", queue) + "."
+	case h.Kind == stuck.DeadTasks:
+		return "Read the errors with " + Command("tasks list --state dead", queue) + ", fix their cause, and run " + Command("tasks redrive", queue) + "."
+	}
+	return ""
+}
+
+// raiseStep advises a higher limit, which is harmless only if every replica has the memory for it.
+func (e *examination) raiseStep(r *stuck.Report) string {
+	want := sizing.RoomFor(r.Stored)
+	fits, neediest := true, sizing.Process{}
+	for _, v := range e.replicaViews() {
+		fits = fits && v.Memory.Capacity() >= want
+		neediest.NoDir = neediest.NoDir || v.Memory.NoDir
+	}
+
+	step := "To make room without a loss, stop the producers"
+	if !fits {
+		need := neediest.Need(want)
+		step += fmt.Sprintf(", make sure that each voter and standby has %s of memory with GOMEMLIMIT=%s, plus what your program needs",
+			sizing.Format(need.Container), sizing.Format(need.GoLimit))
+	}
+	return step + ", and then run '" + sizing.SetCommand(want) + "'."
+}
+
+// lastResort returns the step that gives up data. It names only help pages, so that pasting a command deletes nothing.
+func lastResort(h stuck.Holder) string {
+	switch h.Kind {
+	case stuck.Queue:
+		return "As a last resort, delete tasks that you can submit again, as 'clatter tasks purge --help' describes."
+	case stuck.DeadTasks:
+		return "If the dead tasks are not needed, delete them as 'clatter tasks purge --help' describes."
+	case stuck.Saga:
+		return "As a last resort, undo runs as 'clatter sagas abort --help' describes."
+	case stuck.FinishedRuns:
+		return "Lower the saga's Retain, so that later runs are deleted sooner."
+	case stuck.Keys:
+		return "If a program leaks keys, fix it, and delete them as 'clatter kv del --help' describes."
+	default:
+		return Command("limits list") + " counts the other records."
+	}
+}

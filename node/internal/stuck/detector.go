@@ -1,0 +1,132 @@
+// Package stuck tells a full cluster that cannot drain from one that drains slowly. It does no I/O.
+// Each replica has a [Detector], whose [Report] the log, the metrics and the doctor share.
+//
+// Refusals and starts of attempts prove nothing, because both kinds of cluster have them. What counts is
+// how much of the memory belongs to work that finishes. docs/capacity.md states the rules.
+package stuck
+
+import (
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+const (
+	// Interval is the time between two observations.
+	Interval = 30 * time.Second
+
+	patience    = 8 * time.Minute // leaves time for an alert within ten minutes
+	slowTask    = 5 * time.Minute // an attempt or a rate limit of this length explains why nothing finishes
+	slowestTask = 2 * time.Hour   // but not for ever, because the handler may hang or wait for room
+
+	smallBytes   = 64 << 10
+	notableShare = 128 // a smaller fraction of the limit does not speak for the cluster
+)
+
+// Detector follows one full cluster. The zero value is ready.
+type Detector struct {
+	now    time.Duration // for which the cluster has been observed as full
+	moved  time.Duration // when memory was last freed or reused, whoever holds the rest
+	data   int64         // a recent low of the memory outside tasks
+	queues map[string]queue
+}
+
+// queue is the last observation of a queue, with the times of its last changes.
+type queue struct {
+	machine.QueueOccupancy
+	finished  time.Duration // a task succeeded or was removed
+	worked    time.Duration // likewise, or the queue was merely slow
+	attempted time.Duration // 0 if no attempt was seen
+	purged    time.Duration // the dead tasks became fewer
+}
+
+// Observe is called at each [Interval] in which the cluster has a leader, with nil if it has room. It
+// returns nil unless the cluster is stuck.
+func (d *Detector) Observe(o *machine.Occupancy) *Report {
+	if o == nil {
+		*d = Detector{}
+		return nil
+	}
+
+	d.now += Interval
+	if d.queues == nil {
+		d.moved = d.now
+	}
+	d.followQueues(o)
+	d.followData(o)
+
+	idle, moving := d.divide(o)
+	switch {
+	case d.recent(d.moved), moving >= min(o.Excess, o.Limit/notableShare):
+		return nil
+	case moving+o.Expiring >= max(o.Excess, backlogBytes(idle)): // a cache must not hide a larger backlog
+		return nil
+	}
+	return &Report{Limit: o.Limit, Stored: o.Stored, Holders: mainHolders(idle, o)}
+}
+
+func (d *Detector) recent(at time.Duration) bool { return at != 0 && d.now-at < patience }
+
+func (d *Detector) followQueues(o *machine.Occupancy) {
+	next := make(map[string]queue, len(o.Queues))
+	for name, is := range o.Queues {
+		q, known := d.queues[name]
+		if !known {
+			q = queue{QueueOccupancy: is, finished: d.now, worked: d.now}
+		}
+		was := q.QueueOccupancy
+		q.QueueOccupancy = is
+
+		succeeded := is.Succeeded > was.Succeeded
+		tasks, tasksBefore := is.Unfinished+is.Dead, was.Unfinished+was.Dead // a task that dies keeps its memory
+		if succeeded || tasks < tasksBefore {
+			q.finished, q.worked = d.now, d.now
+		}
+		if isSlow(name, o) && d.now-q.finished < slowestTask {
+			q.worked = d.now
+		}
+		if is.Running > 0 || is.LastReturned > was.LastReturned {
+			q.attempted = d.now
+		}
+		if is.Dead < was.Dead {
+			q.purged = d.now
+		}
+
+		// The reserve keeps the children of fan-outs few, while their unfinished parents hold the memory.
+		refilled := is.Succeeded+tasks > was.Succeeded+tasksBefore
+		if succeeded && refilled && is.Bytes >= smallBytes {
+			d.moved = d.now
+		}
+		next[name] = q
+	}
+	d.queues = next
+}
+
+// isSlow reports whether a long attempt or a low rate explains that a queue finishes nothing.
+func isSlow(name string, o *machine.Occupancy) bool {
+	if o.RefusesSteps && strings.HasPrefix(name, machine.SagaPrefix) {
+		return false // a run keeps its worker while it waits for room
+	}
+	q := o.Queues[name]
+	return !q.Paused && max(q.OldestRunning, q.StartInterval) >= slowTask
+}
+
+// followData notices that keys or other records are being deleted. It ignores small ups and downs.
+func (d *Detector) followData(o *machine.Occupancy) {
+	switch data := dataBytes(o); {
+	case data <= d.data-smallBytes:
+		d.data, d.moved = data, d.now
+	case data >= d.data+o.Limit/notableShare:
+		d.data = data
+	}
+}
+
+// dataBytes returns the memory outside tasks.
+func dataBytes(o *machine.Occupancy) int64 {
+	n := o.Stored
+	for _, q := range o.Queues {
+		n -= q.Bytes + q.DeadBytes
+	}
+	return n
+}
