@@ -28,6 +28,7 @@ type caller struct {
 	addr    string
 	arrived time.Time
 	token   string // if it is from Config.TokenFile
+	task    string // the value of taskHeader, which runningTask checks
 
 	decoded  proto.Message // see requestOf
 	answer   *share        // set by serveWithin
@@ -42,7 +43,7 @@ var errCertificateExpired = refuse(errUnauthenticated, "the client certificate h
 
 // identify authenticates a request. It returns a caller also with an error.
 func (h *Handler) identify(r *http.Request) (c *caller, err error) {
-	c = &caller{addr: r.RemoteAddr, arrived: time.Now()}
+	c = &caller{addr: r.RemoteAddr, arrived: time.Now(), task: r.Header.Get(taskHeader)}
 	local := isLocalRequest(r)
 	switch {
 	case r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil:

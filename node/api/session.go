@@ -53,6 +53,7 @@ type callerSession struct {
 
 	abandoned atomic.Pointer[abandonedTask] // nil once the caller asks for a task or finishes one
 	reserving atomic.Int32                  // calls of ReserveTask
+	refusals  atomic.Uint64                 // of the owner's calls that named no task; see noteOverload
 
 	mu        sync.Mutex
 	heard     time.Time
