@@ -55,5 +55,7 @@ func (a *Activity) metrics(t *exposition) {
 	queues.add("counter", "clatter_task_dead_dropped_total", "Dead tasks that a limit has dropped early. The Raft leader counts those of durable queues.", func(q QueueActivity) float64 { return float64(q.DeadDropped) })
 	queues.add("gauge", "clatter_task_volatile_dead_ratio", "Use of the limit on the dead tasks of a volatile queue. The oldest are dropped at 1.", func(q QueueActivity) float64 { return float64(q.DeadPercent) / 100 })
 	queues.add("gauge", "clatter_task_volatile_lost_together", "Volatile tasks of this node that have lost three workers together, the last one within an hour.", func(q QueueActivity) float64 { return float64(q.LostTogether) })
+	queues.add("counter", "clatter_task_checkpoints_refused_total", "Checkpoints that a limit has refused. The Raft leader counts them.",
+		func(q QueueActivity) float64 { return float64(q.CheckpointsRefused) })
 	queues.add("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.", func(q QueueActivity) float64 { return float64(q.CarryDropped) })
 }

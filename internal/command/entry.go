@@ -350,8 +350,16 @@ type Outcome struct {
 	// Deaths are the tasks that died without a worker's word. They are for the log, and are not hashed.
 	Deaths []Death
 
-	// DeadLimits are for the log and the metrics, and are not hashed.
-	DeadLimits []DeadLimit
+	// DeadLimits and RefusedCheckpoints are for the log and the metrics, and are not hashed.
+	DeadLimits         []DeadLimit
+	RefusedCheckpoints []RefusedCheckpoint
+}
+
+// RefusedCheckpoint reports that a limit has left a task with its previous checkpoint.
+type RefusedCheckpoint struct {
+	Queue string
+	ID    TaskID
+	Limit BoundID
 }
 
 // DeadLimit reports that the dead tasks of a queue are near a limit, or that it has dropped some.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -78,14 +79,14 @@ func (s *script) play(text string) string {
 			continue
 		}
 		s.out.WriteString(line)
-		s.run(strings.Fields(line))
+		s.run(strings.Fields(expandFiller(line)))
 	}
 	return s.out.String()
 }
 
 // printf writes one line of output.
 func (s *script) printf(format string, args ...any) {
-	fmt.Fprintf(&s.out, "  "+format+"\n", args...)
+	s.out.WriteString(shortenFiller(fmt.Sprintf("  "+format+"\n", args...)))
 }
 
 // verbs are the commands that a session sends: `session verb arguments`.
@@ -229,7 +230,7 @@ func (s *script) run(words []string) {
 	}
 }
 
-// bySession runs `name open ...` and `name verb ... [seq=] [floor=] [done=] [once=]`.
+// bySession runs `name open ...` and `name verb ... [seq=] [floor=] [done=] [once=] [headroom=]`.
 func (s *script) bySession(name string, a args) {
 	if a.word(0) == "open" {
 		origin := uint64(0) // each node name has a directory of its own
@@ -252,11 +253,13 @@ func (s *script) bySession(name string, a args) {
 	}
 	verb, ok := verbs[a.word(0)]
 	require.True(s.t, ok, "unknown command %q", a.words)
-	a.words = a.words[1:]
+	headroom := command.Headroom(a.number(a.option("headroom", "0")))
+	a.words = slices.DeleteFunc(a.words[1:], func(w string) bool { return strings.HasPrefix(w, "headroom=") })
 	op, body := verb(s, a)
 	c := command.Cmd{Session: s.sessions[name], Op: op, Body: command.Encode(body)}
 	c.Seq = a.number(a.option("seq", strconv.FormatUint(s.seqs[name]+1, 10)))
 	c.Floor = a.number(a.option("floor", "0"))
+	c.Headroom = headroom
 	if key := a.option("once", ""); key != "" {
 		sum := sha256.Sum256(c.Body)
 		c.Once = command.OnceKey{Key: key, Digest: sum[:16]}

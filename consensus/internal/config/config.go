@@ -127,6 +127,9 @@ type hooks struct {
 	// one is near. It must not block. Default nil.
 	OnDeadDropped func(queue string, n uint64)
 
+	// OnCheckpointRefused is called on the leader when a limit has refused a task's checkpoint. It must not block. Default nil.
+	OnCheckpointRefused func(queue string)
+
 	// BeforeLoad is called with the size of the snapshot that a starting replica is about to load. Default nil.
 	BeforeLoad func(snapshotBytes int64)
 }

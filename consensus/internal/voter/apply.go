@@ -61,6 +61,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 		v.answer(&outs[i], &touched)
 		v.wall.observe(v.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, caughtUp, now)
 		v.logDeaths(&outs[i])
+		v.reportRefusedCheckpoints(&outs[i])
 	}
 	for _, s := range touched {
 		s.Flush()

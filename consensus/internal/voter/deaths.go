@@ -2,7 +2,6 @@ package voter
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
@@ -17,8 +16,7 @@ func (v *Voter) logDeaths(out *command.Outcome) {
 	}
 	start := false
 	for _, d := range out.Deaths {
-		id := "d" + strconv.FormatUint(uint64(d.ID), 16) // as package workqueue shows it
-		start = v.deaths.Add(deathlog.Death{Queue: d.Queue, Task: id, Attempt: int(d.Attempts), Cause: d.Cause, Err: d.Err}) || start
+		start = v.deaths.Add(deathlog.Death{Queue: d.Queue, Task: taskName(d.ID), Attempt: int(d.Attempts), Cause: d.Cause, Err: d.Err}) || start
 	}
 	for _, l := range out.DeadLimits {
 		if report := hidden.Of(v.cfg).OnDeadDropped; report != nil {

@@ -102,9 +102,10 @@ type Queue struct {
 	deadPercent  gaugeSources[int]           // see TrackDead
 	lostTogether gaugeSources[int]           // see TrackLostTogether
 
+	deadDropped, checkpointsRefused lossCounter
+
 	mu     sync.Mutex
 	streak streak
-	dead   deadTasks
 }
 
 // Queue returns the series of a queue.

@@ -29,7 +29,8 @@ type attempts struct {
 	deadDropped uint64
 	deadPercent int
 
-	lostTogether int
+	lostTogether       int
+	checkpointsRefused uint64
 
 	hungWorkers int      // of the API
 	hungOn      []string // their agents
@@ -56,6 +57,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 			}
 			a.deadDropped, a.deadPercent = a.deadDropped+own.DeadDropped, max(a.deadPercent, own.DeadPercent)
 			a.lostTogether += own.LostTogether
+			a.checkpointsRefused += own.CheckpointsRefused
 			all[own.Queue] = a
 		}
 	}
@@ -81,6 +83,16 @@ func (e *examination) checkAttempts() {
 		e.checkFailing(queue, all[queue])
 		e.checkRunning(queue, all[queue])
 		e.checkDropped(queue, all[queue])
+		e.checkCheckpoints(queue, all[queue])
+	}
+}
+
+// checkCheckpoints gives only a note, because a limit that is still reached has a finding of its own.
+func (e *examination) checkCheckpoints(queue string, a attempts) {
+	if a.checkpointsRefused > 0 {
+		e.reportOn(a.subject, Note, "checkpoints_refused", "Let the backlog drain, or raise the limit that the leader's log names.",
+			"A limit has refused %s of queue %s, most recently within the last hour. Its tasks may repeat work.",
+			display.Count(int(a.checkpointsRefused), "checkpoint"), display.Quote(queue))
 	}
 }
 

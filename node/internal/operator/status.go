@@ -74,14 +74,19 @@ type Attempts struct {
 	DeadDropped   uint64        `json:"dead_dropped,omitempty"` // as in node.QueueActivity, but 0 a day after the last drop
 	DeadPercent   int           `json:"dead_percent,omitempty"`
 	LostTogether  int           `json:"lost_together,omitempty"` // volatile tasks
+
+	CheckpointsRefused uint64 `json:"checkpoints_refused,omitempty"` // as in node.QueueActivity, but 0 an hour after the last refusal
 }
 
-// AttemptsOf lists the queues that have failing, running or repeatedly lost attempts, or many dead tasks.
+// AttemptsOf lists the queues that have failing, running or repeatedly lost attempts, many dead tasks, or refused checkpoints.
 func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
 	for _, q := range r.Queues() {
 		a := Attempts{Queue: q.Name, Failing: q.Failing(), OldestRunning: q.OldestRunning(), Blocking: int(q.Blocking.Load()), DeadPercent: q.DeadPercent(), LostTogether: q.LostTogether()}
 		if n, last := q.DeadDropped(); time.Since(last) < 24*time.Hour {
 			a.DeadDropped = n
+		}
+		if n, last := q.CheckpointsRefused(); time.Since(last) < time.Hour {
+			a.CheckpointsRefused = n
 		}
 		if a != (Attempts{Queue: q.Name}) {
 			all = append(all, a)

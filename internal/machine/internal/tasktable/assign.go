@@ -303,7 +303,7 @@ func (t *Table) leave(x *task) {
 	x.extra().node = w.owner.node
 	w.bytes -= x.weight()
 	w.running--
-	x.more.unconfirmed = false
+	x.more.flags.set(flagUnconfirmed, false)
 	t.unsuspect(x)
 	t.feed(w)
 }

@@ -303,7 +303,7 @@ func (s *stored) Fields(k *codec.Coder) {
 		s.memo.Fields(k)
 	}
 	if k.Has(version.Second) {
-		k.Bool(&s.extras.unconfirmed)
+		s.flags.field(k, flagUnconfirmed)
 		s.corrected.Fields(k)
 		exclusionFields(k, &s.excluded)
 		k.String(&s.fairKey)
@@ -327,6 +327,9 @@ func (s *stored) Fields(k *codec.Coder) {
 	}
 	if k.Has(version.Fourth) {
 		k.Uint64(&s.releasedBy)
+	}
+	if k.Has(version.Seventh) {
+		s.flags.field(k, flagErrorOmitted)
 	}
 }
 
@@ -419,7 +422,7 @@ func (t *Table) restore(k *codec.Coder, s *stored) bool {
 	if len(s.payload) > 0 {
 		x.payload = codec.Keep(k, s.payload)
 	}
-	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
+	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.flags != 0 ||
 		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || s.corrected != 0 || to >= command.StateDone {
 		more := s.extras
 		more.checkpoint, more.value = codec.Keep(k, more.checkpoint), codec.Keep(k, more.value)

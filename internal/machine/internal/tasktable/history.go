@@ -78,7 +78,10 @@ func (t *Table) noteFailure(a *table.Step, x *task, node, err string) {
 		return
 	}
 	l := x.logged()
-	if len(l.failures) >= maxFailures || (len(l.failures) > 0 && t.memoryShort(0)) {
+	if len(l.failures) == 0 {
+		t.reports.failedTasks++
+	}
+	if len(l.failures) >= maxFailures || (len(l.failures) > 0 && t.memory.Short(0)) {
 		l.failures = slices.Delete(l.failures, 0, 1)
 	}
 	l.failures = append(l.failures, command.TaskFailure{Attempt: uint64(x.attempt), At: a.Wall, Node: node, Err: prefixOf(err, maxFailureText)})

@@ -19,7 +19,7 @@ import (
 // demandReceipt marks a new claim that its worker has to confirm.
 func (x *task) demandReceipt(a *table.Step) {
 	if x.rank <= lost && a.ClusterVersion >= version.Second {
-		x.extra().unconfirmed = true
+		x.extra().flags.set(flagUnconfirmed, true)
 	}
 }
 
@@ -30,7 +30,7 @@ func (t *Table) leftRunning(e *command.End) bool {
 }
 
 // unconfirmed reports whether the task is claimed and is not to blame if that claim expires.
-func (x *task) unconfirmed() bool { return x.more != nil && x.more.unconfirmed }
+func (x *task) unconfirmed() bool { return x.more != nil && x.more.flags.has(flagUnconfirmed) }
 
 // progress clears a task of its losses if checkpoint differs from the stored one.
 func (t *Table) progress(a *table.Step, x *task, checkpoint []byte) {

@@ -144,10 +144,11 @@ func (t *Table) replacePayload(x *task, r *revision) {
 	t.unload(x)
 	x.payload, more.carried, more.checkpoint = table.Clone(r.payload), nil, nil
 	x.keepCarry(r.carry)
-	t.load(x)
 	t.acquit(x)
 	x.attempt, x.lost, x.crashes = 0, 0, 0
 	more.err, more.log, more.started = "", nil, 0
+	more.flags.set(flagErrorOmitted, false)
+	t.load(x)
 	if x.place != command.StateReady {
 		x.rank = fresh
 		x.queue.readmit(x)
