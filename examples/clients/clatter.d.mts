@@ -100,6 +100,11 @@ export declare class Task extends Lease {
     /** @param {Session} session @param {Message} grant @param {number} sent */
     constructor(session: Session, grant: Message, sent: number);
     get payload(): any;
+    /**
+     * Calls the agent that granted the task. The call has the handler's headroom, from any callback.
+     * @param {string} method @param {Message} fields
+     */
+    call(method: string, fields: Message): Promise<Message>;
 }
 /** Calls the first of the agents' URLs, and the next one when that fails. */
 export declare class Client {
@@ -155,6 +160,11 @@ declare class Session {
     /** @param {Transport} transport @param {string} agent @param {Message} opened @param {Client} client */
     constructor(transport: Transport, agent: string, opened: Message, client: Client);
     get ended(): boolean;
+    /**
+     * Gives the calls of run the headroom of a reservation, until it has settled.
+     * @param {string} id @param {() => Promise<Message>} run
+     */
+    handle(id: string, run: () => Promise<Message>): Promise<Message>;
     /** @param {string} method @param {Message} fields @param {AbortSignal} signal */
     call(method: string, fields: Message, signal?: AbortSignal): Promise<Message>;
     /** @param {string} method @param {Message} request */

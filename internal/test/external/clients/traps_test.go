@@ -24,6 +24,8 @@ type exchange struct {
 
 	Session, RequestID, AfterRevision string
 	WaitMs                            int
+	Reservation                       string
+	Overloaded                        bool
 }
 
 // scriptedAgents returns the URLs of two agents that share a script.
