@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 	}
 	cfg, err := node.ConfigFromEnv()
 	if err == nil {
-		err = node.Run(context.Background(), cfg, serve, work, export)
+		err = node.Run(context.Background(), cfg, serve, work, export, stages)
 	}
 	if err != nil {
 		log.Fatal(err)
@@ -57,14 +57,21 @@ func serve(ctx context.Context, n *node.Node) error {
 }
 
 func work(ctx context.Context, n *node.Node) error {
-	folder := os.Getenv(folderVariable)
+	if !awaitFile(ctx, workFile) {
+		return nil
+	}
+	return handle(ctx, n, filepath.Join(os.Getenv(folderVariable), ranFile))
+}
+
+// awaitFile waits until the test's folder has a file. It returns false if ctx ends first.
+func awaitFile(ctx context.Context, name string) bool {
 	for ctx.Err() == nil {
-		if _, err := os.Stat(filepath.Join(folder, workFile)); err == nil {
-			return handle(ctx, n, filepath.Join(folder, ranFile))
+		if _, err := os.Stat(filepath.Join(os.Getenv(folderVariable), name)); err == nil {
+			return true
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	return nil
+	return false
 }
 
 func handle(ctx context.Context, n *node.Node, path string) error {
@@ -76,7 +83,10 @@ func handle(ctx context.Context, n *node.Node, path string) error {
 	if err != nil {
 		return err
 	}
-	err = q.Handle(ctx, func(_ context.Context, t *workqueue.Task[[]byte]) error {
+	err = q.Handle(ctx, func(ctx context.Context, t *workqueue.Task[[]byte]) error {
+		if err := storeReceipt(ctx, n, t); err != nil {
+			return err
+		}
 		id := sha256.Sum256(t.Payload)
 		_, err := ran.Write(id[:])
 		return err
