@@ -27,7 +27,10 @@ or the oldest records dropped.
 VALUE is a number such as 2000000, 2,000,000 or 2e6. It may have a unit:
 k, M, G and T (or kB, MB, ...) are powers of 1000, and Ki, Mi, Gi and Ti
 (or KiB, MiB, ...) are powers of 1024. A number that reads differently from country
-to country, such as 100.000 or 1,500G, is refused.`,
+to country, such as 100.000 or 1,500G, is refused.
+
+memory_bytes should be twice the size of your data, and must fit the memory of every
+voter and standby; see docs/limits.md.`,
 		Example: "  clatter limits set memory_bytes 1GiB",
 		Args:    cobra.ExactArgs(2),
 		PreRunE: func(_ *cobra.Command, args []string) error {
