@@ -5,6 +5,7 @@
 //
 //	healthy, 200_names          There is no fault, with one name or 200.
 //	full_LIMIT                  A hard limit is reached, and then freed or raised.
+//	backlog                     A handler's fan-out keeps the memory full. One node restarts, and the backlog drains.
 //	own_prefix                  The application's role has only its prefix. One node restarts.
 //	policy_reload               That role is in a file, which changes, is emptied, and changes back.
 //	rolling_restart             Each node calls Leave during its work, and restarts.

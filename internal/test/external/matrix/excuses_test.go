@@ -16,6 +16,7 @@ func (c *call) excuses(err error) bool {
 // refusedBy reports whether err is a refusal that names one of the limits.
 func refusedBy(err error, limits ...node.Limit) bool {
 	return isAny(err, refusals) && slices.ContainsFunc(limits, func(l node.Limit) bool {
-		return strings.Contains(err.Error(), strconv.Quote(string(l)))
+		text := strings.ReplaceAll(err.Error(), `\"`, `"`) // the API's errors are JSON
+		return strings.Contains(text, strconv.Quote(string(l)))
 	})
 }

@@ -19,11 +19,22 @@ type feature struct {
 	drains      string      // the promise that accepted work finishes, if that holds at a limit too
 	interrupted bool        // the workload has functions that run until Leave interrupts them
 	detail      bool        // the row adds to its feature's main row, and runs only when a flag selects it
+	whenFull    fullOutcome // what the steps do while a backlog fills the memory
 
 	// workload is called once for each name. Its variables stand for the world outside the
 	// cluster: all nodes share them, and they survive restarts.
 	workload func(name string) program
 }
+
+// A fullOutcome is the least that a workload achieves in a cluster whose memory is full.
+type fullOutcome int
+
+const (
+	isRefused fullOutcome = iota // a step that fails does so with a refusal that names memory_bytes
+	updates                      // likewise, but steps succeed under a name whose data is already stored
+	goesOn                       // steps succeed, also under a new name
+	waits                        // steps may time out or make no progress, because they do not see the refusal
+)
 
 // A program is what an application does when its node has started. It is repeated until it succeeds.
 type program func(p *process) (step, error)
@@ -40,6 +51,7 @@ var commonPromises = promises{
 	"keeps-running": "A call that needs no retry loop, such as Handle, runs until its node stops.",
 	"frees":         "Unlocking, cancelling, draining, closing and deleting work at a limit.",
 	"drains":        "Work that was accepted finishes at a limit, which is how a full cluster frees itself.",
+	"when-full":     "While a backlog fills the memory, steps succeed or are refused as the row's whenFull says.",
 	"leave-soon":    "Leave returns as soon as the work is done.",
 	"drain-api":     "A function that runs when Leave begins can use the whole API until it returns.",
 	"grace":         "Leave gives a running function half of its time before it interrupts it.",

@@ -28,6 +28,7 @@ type process struct {
 
 	mu      sync.Mutex
 	goodAt  int64 // the stamp at which the last successful step began
+	fullAt  int64 // likewise for the last step that was refused for memory
 	lastErr error
 }
 
@@ -66,7 +67,16 @@ func (p *process) record(began int64, err error) {
 	if p.lastErr = err; err == nil {
 		p.goodAt = began
 		p.successes.Add(1)
+	} else if refusedBy(err, node.LimitMemoryBytes) {
+		p.fullAt = began
 	}
+}
+
+// refusedSince reports whether a step that began after the stamp was refused for memory.
+func (p *process) refusedSince(stamp int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.fullAt > stamp
 }
 
 // succeededSince returns an error unless a step that began after the stamp has succeeded.

@@ -15,11 +15,12 @@ import (
 func init() {
 	row(feature{
 		name:     "admin",
+		whenFull: goesOn,
 		packages: []string{"node", "membership"},
 		workload: useAdmin,
 		grants:   []node.Role{{Admin: true}},
 		promises: promises{
-			"vacancy": "The metrics show an election that has lost its leader.",
+			"vacancy": "The metrics show an election that has lost its leader, for as long as the cluster remembers its name.",
 			"raise":   "An operator can raise a limit when one is reached.",
 		},
 	})
@@ -64,7 +65,8 @@ func vacate(ctx context.Context, c *call, name string) error {
 		page := httptest.NewRecorder()
 		n.Handler().ServeHTTP(page, httptest.NewRequestWithContext(ctx, http.MethodGet, "/metrics", nil))
 		_, rest, found := strings.Cut(page.Body.String(), `clatter_election_vacant_seconds{class="app"} `)
-		return want(found && !strings.HasPrefix(rest, "0\n") || c.mayRepeat(), "no vacancy is shown")
+		shown := found && !strings.HasPrefix(rest, "0\n")
+		return want(shown || c.mayRepeat() || c.evicting.Load(), "no vacancy is shown")
 	})
 	return nil
 }

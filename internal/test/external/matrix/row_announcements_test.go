@@ -12,6 +12,7 @@ import (
 func init() {
 	row(feature{
 		name:        "announcements",
+		whenFull:    goesOn,
 		packages:    []string{"consensus/election"},
 		workload:    useAnnouncements,
 		detail:      true,

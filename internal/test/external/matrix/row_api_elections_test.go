@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	row(feature{name: "api_elections", packages: []string{"node/api"}, workload: useAPIElections, promises: electionPromises, detail: true})
+	row(feature{name: "api_elections", whenFull: goesOn, packages: []string{"node/api"}, workload: useAPIElections, promises: electionPromises, detail: true})
 }
 
 func useAPIElections(name string) program {

@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "closed_sessions",
+		whenFull: goesOn,
 		packages: []string{"node"},
 		workload: useClosedSessions,
 		detail:   true,

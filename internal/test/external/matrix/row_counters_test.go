@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "counters",
+		whenFull: updates,
 		packages: []string{"consensus/counter"},
 		workload: useCounters,
 		promises: promises{

@@ -14,6 +14,7 @@ import (
 func init() {
 	row(feature{
 		name:        "delays_under_do",
+		whenFull:    goesOn,
 		packages:    []string{"consensus/lock"},
 		workload:    useDelaysUnderDo,
 		detail:      true,

@@ -11,6 +11,7 @@ import (
 func init() {
 	row(feature{
 		name:     "downgrades",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: useDowngrades,
 		detail:   true,

@@ -19,6 +19,7 @@ var electionPromises = promises{
 func init() {
 	row(feature{
 		name:        "elections",
+		whenFull:    goesOn,
 		packages:    []string{"consensus/election"},
 		workload:    useElections,
 		interrupted: true,

@@ -14,6 +14,7 @@ import (
 func init() {
 	row(feature{
 		name:     "failover",
+		whenFull: goesOn,
 		packages: []string{"node/service", "node/site"},
 		workload: useFailover,
 		twoSites: true,

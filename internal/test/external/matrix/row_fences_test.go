@@ -11,6 +11,7 @@ import (
 func init() {
 	row(feature{
 		name:     "fences",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: useFences,
 		detail:   true,

@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "limiter_deploys",
+		whenFull: goesOn,
 		packages: []string{"consensus/limit"},
 		workload: useLimiterDeploys,
 		detail:   true,

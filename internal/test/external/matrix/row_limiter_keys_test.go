@@ -11,6 +11,7 @@ import (
 func init() {
 	row(feature{
 		name:     "limiter_keys",
+		whenFull: goesOn,
 		packages: []string{"consensus/limit"},
 		workload: useLimiterKeys,
 		promises: promises{"balance": "Peek shows what Allow, Refund and Reset have left, and takes nothing."},

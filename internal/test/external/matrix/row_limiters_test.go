@@ -11,6 +11,7 @@ import (
 func init() {
 	row(feature{
 		name:     "limiters",
+		whenFull: goesOn,
 		packages: []string{"consensus/limit"},
 		workload: useLimiters,
 		promises: promises{

@@ -20,6 +20,7 @@ var lockPromises = promises{
 func init() {
 	row(feature{
 		name:     "locks",
+		whenFull: updates,
 		packages: []string{"consensus/lock"},
 		workload: useLocks,
 		promises: lockPromises,

@@ -9,6 +9,7 @@ import (
 func init() {
 	row(feature{
 		name:     "many_locks",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: useManyLocks,
 		detail:   true,

@@ -15,6 +15,7 @@ import (
 func init() {
 	f := feature{
 		name:     "mirrors",
+		whenFull: waits,
 		packages: []string{"node/site"},
 		workload: func(name string) program { return mirror("far", name) },
 		twoSites: true,
@@ -26,7 +27,7 @@ func init() {
 		},
 	}
 	row(f)
-	f.name, f.inbound = "mirrors_inbound", true
+	f.name, f.inbound, f.whenFull = "mirrors_inbound", true, isRefused
 	f.workload = func(name string) program { return mirror("home", name) }
 	row(f)
 }

@@ -12,6 +12,7 @@ import (
 func init() {
 	row(feature{
 		name:     "nested_locks",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: useNestedLocks,
 		detail:   true,

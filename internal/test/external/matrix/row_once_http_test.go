@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "once_http",
+		whenFull: waits,
 		packages: []string{"consensus/once"},
 		workload: useOnceHTTP,
 		detail:   true,

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/node"
@@ -54,7 +55,8 @@ func useOnce(name string) program {
 			request.Header.Set("Idempotency-Key", c.id)
 			created := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusCreated) })
 			once.Handler(p.Node, func(*http.Request) string { return name }, created, once.KeyPrefix(name+"/")).ServeHTTP(response, request)
-			c.check("http", response.Code == http.StatusCreated || p.stopping() || p.allows(context.DeadlineExceeded), "status %d", response.Code)
+			refused := response.Code == http.StatusServiceUnavailable && p.allows(consensus.ErrOverloaded)
+			c.check("http", response.Code == http.StatusCreated || refused || p.stopping() || p.allows(context.DeadlineExceeded), "status %d", response.Code)
 			return nil
 		}, nil
 	}

@@ -19,6 +19,7 @@ import (
 func init() {
 	row(feature{
 		name:     "outbox",
+		whenFull: waits,
 		packages: []string{"workqueue/outbox"},
 		workload: useOutbox,
 		promises: promises{

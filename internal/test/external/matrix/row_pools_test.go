@@ -10,20 +10,25 @@ import (
 )
 
 func init() {
-	row(feature{
+	f := feature{
 		name:     "pools",
 		packages: []string{"workqueue"},
 		detail:   true,
-		workload: usePools,
+		workload: func(name string) program { return usePools(name, false) },
 		drains:   "not-lost",
 		promises: promises{
 			"size":     "No more handlers work at once than the pool has workers.",
 			"not-lost": "Every task runs, even if its handler waits for a task of another queue in the pool.",
 		},
-	})
+	}
+	row(f)
+
+	f.name = "strict_pools"
+	f.workload = func(name string) program { return usePools(name, true) }
+	row(f)
 }
 
-func usePools(name string) program {
+func usePools(name string, strict bool) program {
 	type item struct {
 		ID    string
 		Child workqueue.TaskID
@@ -43,7 +48,7 @@ func usePools(name string) program {
 			if t.Payload.Child != "" {
 				_, _ = children.Wait(ctx, t.Payload.Child) // a restore may have undone the child
 			}
-			if ctx.Err() != nil { // then the handler may be beyond the limit
+			if ctx.Err() != nil && !strict { // then the handler may be beyond the limit
 				return context.Cause(ctx)
 			}
 			n := working.Add(1)
@@ -56,6 +61,9 @@ func usePools(name string) program {
 			return nil
 		}
 		pool := workqueue.NewPool(1)
+		if strict {
+			pool = workqueue.NewStrictPool(1)
+		}
 		p.serve(func(ctx context.Context) error {
 			return parents.Handle(ctx, handle, workqueue.Workers{Pool: pool, N: 4, Priority: 1})
 		})

@@ -11,6 +11,7 @@ import (
 func init() {
 	row(feature{
 		name:     "probes",
+		whenFull: goesOn,
 		packages: []string{"node"},
 		workload: useProbes,
 		detail:   true,

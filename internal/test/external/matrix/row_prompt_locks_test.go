@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "prompt_locks",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: usePromptLocks,
 		detail:   true,

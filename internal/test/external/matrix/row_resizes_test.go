@@ -12,6 +12,7 @@ import (
 func init() {
 	row(feature{
 		name:     "resizes",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: useResizes,
 		detail:   true,

@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "resumes",
+		whenFull: goesOn,
 		packages: []string{"consensus/session"},
 		workload: useResumes,
 		detail:   true,

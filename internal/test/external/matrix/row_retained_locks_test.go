@@ -13,6 +13,7 @@ func init() {
 	for name, option := range map[string]lock.Option{"async_unlock": lock.AsyncUnlock(), "retained_locks": lock.Retain(3 * time.Second)} {
 		row(feature{
 			name:     name,
+			whenFull: goesOn,
 			packages: []string{"consensus/lock"},
 			workload: func(name string) program { return relock(name, option) },
 			promises: promises{

@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "revocations",
+		whenFull: goesOn,
 		packages: []string{"consensus/lock"},
 		workload: useRevocations,
 		detail:   true,

@@ -13,6 +13,7 @@ import (
 func init() {
 	row(feature{
 		name:     "schedules",
+		whenFull: waits,
 		packages: []string{"workqueue", "workqueue/cron"},
 		workload: useSchedules,
 		promises: promises{

@@ -15,6 +15,7 @@ import (
 func init() {
 	row(feature{
 		name:     "service_health",
+		whenFull: goesOn,
 		packages: []string{"node/service"},
 		workload: useHealth,
 		detail:   true,
@@ -25,6 +26,7 @@ func init() {
 	})
 	row(feature{
 		name:     "service_drains",
+		whenFull: goesOn,
 		packages: []string{"node/service"},
 		workload: useDrain,
 		detail:   true,

@@ -19,6 +19,7 @@ import (
 func init() {
 	row(feature{
 		name:     "services",
+		whenFull: goesOn,
 		packages: []string{"node/service"},
 		workload: useServices,
 		grants:   []node.Role{{Write: []string{"app-"}, Kinds: []node.Kind{node.KindService}}},

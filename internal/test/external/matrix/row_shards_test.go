@@ -11,6 +11,7 @@ import (
 func init() {
 	row(feature{
 		name:        "shards",
+		whenFull:    goesOn,
 		packages:    []string{"workqueue/shard"},
 		workload:    useShards,
 		interrupted: true,

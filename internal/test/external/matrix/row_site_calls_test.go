@@ -18,16 +18,17 @@ import (
 )
 
 func init() {
-	siteRow(feature{name: "site_queues", promises: promises{
+	siteRow(feature{name: "site_queues", whenFull: goesOn, promises: promises{
 		"once-key": "A Submit that repeats a OnceKey returns the same ID.",
 		"result":   "Wait returns the result of a task in another site.",
 	}}, relayTasks)
-	siteRow(feature{name: "mirror_edits", promises: promises{
+	siteRow(feature{name: "mirror_edits", whenFull: waits, promises: promises{
 		"equal":   "The copy becomes equal to the source, with its deletions and expired keys.",
 		"forward": "The copy never goes back.",
 	}}, mirrorEdits)
 	row(feature{
 		name:     "gateways",
+		whenFull: updates,
 		packages: []string{"node/site"},
 		workload: useOwnGateway,
 		detail:   true,

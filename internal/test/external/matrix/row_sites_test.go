@@ -14,6 +14,7 @@ import (
 func init() {
 	f := feature{
 		name:     "sites",
+		whenFull: goesOn,
 		packages: []string{"node/site"},
 		workload: func(name string) program { return callSite("far", name) },
 		twoSites: true,
@@ -25,7 +26,7 @@ func init() {
 		},
 	}
 	row(f)
-	f.name, f.inbound = "sites_inbound", true
+	f.name, f.inbound, f.whenFull = "sites_inbound", true, isRefused
 	f.workload = func(name string) program { return callSite("home", name) }
 	row(f)
 }

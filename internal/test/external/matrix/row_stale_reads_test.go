@@ -12,6 +12,7 @@ import (
 func init() {
 	row(feature{
 		name:     "stale_reads",
+		whenFull: updates,
 		packages: []string{"consensus/kv"},
 		workload: useStaleReads,
 		detail:   true,

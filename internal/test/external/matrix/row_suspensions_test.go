@@ -14,6 +14,7 @@ import (
 func init() {
 	row(feature{
 		name:     "suspensions",
+		whenFull: updates,
 		packages: []string{"consensus/session"},
 		workload: useSuspensions,
 		detail:   true,

@@ -10,6 +10,7 @@ import (
 func init() {
 	row(feature{
 		name:     "volatile_queues",
+		whenFull: goesOn,
 		packages: []string{"workqueue"},
 		workload: useVolatileQueues,
 		promises: promises{

@@ -12,6 +12,7 @@ import (
 func init() {
 	row(feature{
 		name:     "watches",
+		whenFull: updates,
 		packages: []string{"consensus/kv"},
 		workload: useWatches,
 		promises: promises{

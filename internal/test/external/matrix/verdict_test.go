@@ -19,6 +19,7 @@ type verdict struct {
 	successes  atomic.Int64 // of steps
 	manyQueues bool         // the cluster has more queues than a report lists
 	disturbed  atomic.Bool  // transient faults delay commits and watches by seconds
+	evicting   atomic.Bool  // the cluster forgets idle names to make room for accepted work
 
 	mu           sync.Mutex
 	broken       map[string]string // the first evidence for each promise
