@@ -202,7 +202,7 @@ func (g *registrar) commit(ctx context.Context, s *session.Session, batch []writ
 }
 
 func (g *registrar) transact(ctx context.Context, s *session.Session, batch []write) error {
-	// A full cluster refuses new instances, but must learn that one is unhealthy.
+	// A cluster that has no room for new instances must still learn that one is unhealthy.
 	if !slices.ContainsFunc(batch, func(w write) bool { return !w.update }) {
 		ctx = callctx.WithWorkHeadroom(ctx)
 	}
