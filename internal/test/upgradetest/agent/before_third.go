@@ -20,3 +20,7 @@ func setBackupStore(*node.Config, string, string) {}
 func backlogCommand(_ context.Context, _ *node.Node, command, _ string) (string, error) {
 	return "", fmt.Errorf("unknown command %q", command)
 }
+
+func mailCommand(_ context.Context, _ *node.Node, command string) (string, error) {
+	return "", fmt.Errorf("unknown command \"mail %s\"", command)
+}

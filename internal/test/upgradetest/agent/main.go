@@ -116,6 +116,8 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 	case "bulk":
 		writeBulk(ctx, n)
 		return "null", nil
+	case "mail":
+		return mailCommand(ctx, n, arg)
 	case "saga":
 		return sagaCommand(ctx, n, arg)
 	case "fill": // MANIFEST LEVEL [no-schedules] [large]
