@@ -233,9 +233,16 @@ func (tx *Tx) conclude(ctx context.Context, decision error) error {
 			return struct{}{}, tx.conclude(ctx, decision)
 		})
 	}
+
 	if decision != nil {
-		return tx.abort(ctx, decision, errors.Is(decision, kv.ErrConflict))
+		err := tx.abort(ctx, decision, errors.Is(decision, kv.ErrConflict))
+		if errors.Is(decision, consensus.ErrOverloaded) && errors.Is(err, ErrAborted) {
+			// A full cluster refuses before it checks the conditions, which would hide that this is a repeat.
+			err = also(err, tx.failedCondition(ctx))
+		}
+		return err
 	}
+
 	if len(tx.branches) == 0 && !isTracked(tx.fields.transaction) {
 		return nil
 	}
