@@ -15,6 +15,8 @@ const (
 	maxBackoff   = time.Minute
 	maxPause     = time.Hour       // a run that waits is looked at this often, in case a wake-up was lost
 	blockedPause = 2 * time.Second // until a run that this worker cannot take is offered again
+
+	maxOverloadPause = 30 * time.Second // the longest that the queue delays a task after a refusal at a limit
 )
 
 // move is what a worker has done to a record.

@@ -25,11 +25,15 @@ const (
 // overdraft prevents a deadlock in a full store. Half-finished runs can use up the headroom for work,
 // and then none can grow enough to finish. A few of them may therefore use the operators' headroom.
 // Each keeps its worker until it ends, and frees more than it took when its retention has passed.
+// Only a long pause makes it give up the worker.
 type overdraft struct {
 	mu     sync.Mutex
 	since  time.Time
 	used   int
 	warned throttle.Log
+
+	parked   int // what runs took before a long pause, which Retain does not free
+	parkedAt time.Time
 }
 
 // charge counts the growth of a run's record, and reports whether it is allowed.
@@ -39,11 +43,27 @@ func (o *overdraft) charge(growth int, admitted bool, period time.Duration) bool
 	if time.Since(o.since) > period {
 		o.since, o.used = time.Now(), 0
 	}
-	if !admitted && o.used >= overdraftBytes {
+	if time.Since(o.parkedAt) > overdraftHold {
+		o.parked = 0
+	}
+
+	if !admitted && max(o.used, o.parked) >= overdraftBytes {
 		return false
 	}
-	o.used += max(growth, 0)
+	o.used += growth
 	return true
+}
+
+// park counts what a run has taken for another overdraftHold. Otherwise, with a short Retain, waiting
+// runs would soon fill the operators' headroom.
+func (o *overdraft) park(borrowed int) {
+	if borrowed == 0 {
+		return
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.parked, o.parkedAt = o.parked+borrowed, time.Now()
 }
 
 // commit saves a move. If the record has changed during a call, it applies the outcome to the new
@@ -98,9 +118,12 @@ func (d *driver[T]) save(ctx context.Context, called bool) error {
 // overdraw reports whether the run's next write may use the [overdraft].
 func (d *driver[T]) overdraw() bool {
 	value, err := d.run.encode()
-	if err != nil || !d.overdraft.charge(len(value)-d.run.size, !d.overdrawn.IsZero(), d.cfg.retain()) {
+	growth := max(len(value)-d.run.size, 0)
+	if err != nil || !d.overdraft.charge(growth, !d.overdrawn.IsZero(), d.cfg.retain()) {
 		return false
 	}
+
+	d.borrowed += growth
 	if d.overdrawn.IsZero() {
 		d.overdrawn = time.Now()
 	}

@@ -28,3 +28,6 @@ func SetClockAhead[T any](s *Saga[T], by time.Duration) {
 		return now.Add(-by), err
 	}
 }
+
+// ProbeMemory makes the check of the intake.
+func ProbeMemory[T any](ctx context.Context, s *Saga[T]) error { return s.store.probeMemory(ctx) }
