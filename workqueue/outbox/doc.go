@@ -14,5 +14,9 @@
 // Each table has two keys under "clatter.outbox/". Delete them only after the table is retired, because a
 // cluster without them counts as new, and gets all kept rows again.
 //
+// A handler that has waited in a flush for a second stores a third key, which expires after 10 s. While it
+// exists, relays on all nodes submit that queue's rows with a handler's headroom, whoever inserted them.
+// The handler's node needs write access to the outbox's name for that. Relays before release 0.7.0 ignore the key.
+//
 // [manual]: https://github.com/clatter-go/clatter/blob/main/docs/outbox.md
 package outbox

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 )
@@ -136,7 +137,8 @@ func (r *relay) catchUp(ctx context.Context, identity int64) (changed bool, _ er
 		current = current.next(nil)
 		current.batch = max(highest, known) + restoreGap
 		current.lostAfter, current.lostBefore = known, current.batch
-		if err := r.writeReceipt(ctx, &current, nil); err != nil {
+		// No row is tried without this small key, not even one that a handler waits for.
+		if err := r.writeReceipt(callctx.WithWorkHeadroom(ctx), &current, nil); err != nil {
 			return true, err
 		}
 	}
