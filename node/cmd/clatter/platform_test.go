@@ -30,6 +30,8 @@ type platform struct {
 	*testing.T
 	network *memnet.Net
 	pods    []*pod
+
+	buildLevel int // of the pods that start; 0 for that of this build
 }
 
 // pod is a node that can be started again, with another configuration or disk.
@@ -77,7 +79,7 @@ func (p *platform) deploy(count int, cfg node.Config) (pods []*pod) {
 func (p *platform) start(pods ...*pod) []*pod {
 	for _, pod := range pods {
 		pod.cfg.Logger = slog.New(slog.NewTextHandler(&pod.log, nil))
-		n, err := node.Start(seam.With(p.Context(), seam.Env{FS: pod.disk, Listen: p.network.Listen}), pod.cfg)
+		n, err := node.Start(seam.With(p.Context(), seam.Env{FS: pod.disk, Listen: p.network.Listen, BuildLevel: p.buildLevel}), pod.cfg)
 		require.NoError(p, err)
 		pod.Node = n
 	}
