@@ -13,7 +13,7 @@ import (
 
 var (
 	runAll = flag.Bool("matrix.all", false, "run every cell of the matrix")
-	sample = flag.Int("matrix.sample", -1, "run a thirteenth of the cells of each row, chosen by this number")
+	sample = flag.Int("matrix.sample", -1, "run a tenth of the cells of each row, chosen by this number")
 )
 
 func TestMain(m *testing.M) {
@@ -76,7 +76,7 @@ func selected(row int) (columns []condition) {
 	for i, cond := range conditions {
 		chosen := !features[row].detail && slices.Contains(usual, cond.name)
 		if *sample >= 0 {
-			chosen = (row+i)%13 == *sample%13
+			chosen = (row+i)%10 == *sample%10
 		}
 		if chosen {
 			columns = append(columns, cond)
