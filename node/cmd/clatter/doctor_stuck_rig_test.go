@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -78,6 +79,8 @@ func (c tightCluster) fillQueue(ctx context.Context, q *bulkQueue) int {
 func (c tightCluster) awaitStuck() doctor.Finding {
 	c.Helper()
 	time.Sleep(9 * time.Minute)
+	synctest.Wait()
+
 	f := c.finding(c.first, "memory_stuck")
 	require.Contains(c, c.first.log.String(), stuckLine)
 	require.Positive(c, c.gauge(c.first, "clatter_memory_stuck_bytes"))
@@ -87,6 +90,8 @@ func (c tightCluster) awaitStuck() doctor.Finding {
 func (c tightCluster) requireDrains(q *bulkQueue, tasks int) {
 	c.Helper()
 	time.Sleep(2 * time.Minute)
+	synctest.Wait()
+
 	stats, err := q.Stats(c.Context())
 	require.NoError(c, err)
 	require.Equal(c, tasks, stats.Succeeded)
