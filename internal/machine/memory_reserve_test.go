@@ -20,7 +20,7 @@ func newReserveBulk(t *testing.T, clusterVersion uint64) *bulk {
 // endAll claims the first tasks in turn, and ends their attempts.
 func (c *bulk) endAll(tasks int, end command.End) {
 	for i := range tasks {
-		c.do(c.owner, command.OpWant, &command.Want{Queue: "q", N: 1})
+		c.do(c.owner, command.OpWant, &command.Want{Queue: "q", N: 1, Reader: end.Reader})
 		end.ID, end.Claim = command.TaskID(firstTask+i), command.Token(i+1)
 		require.Equal(c.tb, []byte{0}, c.do(c.owner, command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{end}}).Body)
 	}
@@ -46,6 +46,7 @@ func TestWhatABacklogReportsLeavesRoomAndTheBackupFits(t *testing.T) {
 		"retries":     {How: command.EndRetry, Delay: second, Err: text},
 		"empty_error": {How: command.EndRetry, Delay: second},
 		"deaths":      {How: command.EndDead, Err: text},
+		"undecodable": {How: command.EndRelease, Reader: 7, Err: text},
 		"cursors":     {How: command.EndRelease, Delay: second, Checkpoint: make([]byte, 240)},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -60,7 +61,7 @@ func TestWhatABacklogReportsLeavesRoomAndTheBackupFits(t *testing.T) {
 			require.Equal(t, command.OK, c.restoreFrom(t, c).Code)
 
 			require.Equal(t, end.Err, taskOf(t, c.m, firstTask).Err)
-			if end.How != command.EndRelease {
+			if end.Checkpoint == nil {
 				require.Contains(t, taskOf(t, c.m, command.TaskID(firstTask+tasks-1)).Err, "the error was not stored")
 			}
 		})

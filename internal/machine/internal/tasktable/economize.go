@@ -98,6 +98,21 @@ func (t *Table) recordFailure(a *table.Step, x *task, e *command.End) {
 	t.noteFailure(a, x, x.more.node, e.Err)
 }
 
+// omitsExclusion reports whether there is no memory to record that a worker cannot decode a task.
+func (t *Table) omitsExclusion() bool {
+	return t.seventh() && t.asides > t.reportAllowance() && !t.memory.TakesError(false)
+}
+
+// declineByDelay is queue.decline that stores nothing more. It only delays the task, which any worker may get next.
+func (x *task) declineByDelay(e command.End) *command.End {
+	e.Delay = max(e.Delay, 30*second) // a large backlog would otherwise keep the cluster busy with declining
+	if len(e.Err) > len(x.more.err) {
+		e.Err, x.more.err = "", ""
+		x.more.flags.set(flagErrorOmitted, true)
+	}
+	return &e
+}
+
 // lastError returns the error that people are shown.
 func (x *task) lastError() string {
 	if x.more.err == "" && x.more.flags.has(flagErrorOmitted) {
