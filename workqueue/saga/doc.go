@@ -51,7 +51,7 @@
 // grow by kilobytes; raise the limit to end it. A run that gets stuck meanwhile may show only as a dead task.
 //
 // Runs that wait keep their memory. So once accepted work has filled memory_bytes, workers hold back
-// the runs that have yet to begin their first long wait: a Delay of an hour or more, an Until, or a signal
+// the runs that have yet to begin their first long wait: a Delay of an hour or more, or a signal
 // without a Delay. That leaves room for signals and aborts, from cluster version 7 on. A run that is held
 // back has no worker and keeps its deadline. It continues within 30 s of that wait's signal, an abort, or the
 // return of room, and its Delay has not begun. A few such runs still advance as others finish.

@@ -248,3 +248,30 @@ func TestAFloodOfSignalsLeavesOperatorsTheirRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestRunsWithAShortUntilAreNotHeldBack(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		var called atomic.Int64
+		call := func(context.Context, saga.Call, *string) error {
+			called.Add(1)
+			time.Sleep(time.Second)
+			return nil
+		}
+		s, err := saga.Open(n, "orders", saga.Config{},
+			saga.Step[string]{Name: "invoice", Do: call},
+			saga.Step[string]{Name: "ship", Do: call, Until: func(string) time.Time { return time.Now().Add(time.Second) }})
+		require.NoError(t, err)
+		startRuns(t, s, longQueue)
+
+		work := callctx.WithWorkHeadroom(t.Context())
+		fillMemory(work, t, n)
+		_, err = n.KV("").Put(work, "beyond the backlog", make([]byte, 100_000))
+		require.NoError(t, err)
+
+		handle(t, s, 16)
+		time.Sleep(900 * time.Millisecond)
+		require.EqualValues(t, 16, called.Load())
+	})
+}
