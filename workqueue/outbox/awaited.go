@@ -8,6 +8,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // A full cluster refuses a relay as it does any producer. But a handler that waits for its rows cannot
@@ -42,15 +44,29 @@ func (o *Outbox) markAwaited(ctx context.Context, queue string) {
 	}
 }
 
-// withAwaitedHeadroom adds a handler's headroom to ctx if one is known to wait for the rows of a queue.
+// withAwaitedHeadroom adds a handler's headroom to ctx if one is known to wait for the rows of a queue,
+// and the rows cannot take the room that their own tasks need.
 func (o *Outbox) withAwaitedHeadroom(ctx context.Context, queue string) context.Context {
 	reading, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 
 	for _, name := range []string{queue, allQueues} {
-		if _, err := o.keys.Get(reading, o.markKey(name)); err == nil {
+		if _, err := o.keys.Get(reading, o.markKey(name)); err == nil && o.mayUseHeadroom(reading, queue) {
 			return callctx.WithWorkHeadroom(ctx)
 		}
 	}
 	return ctx
+}
+
+// mayUseHeadroom reports whether the cluster has a reserve above that headroom, and the queue has no ready
+// task. A queue with ready tasks makes room by finishing them.
+func (o *Outbox) mayUseHeadroom(ctx context.Context, queue string) bool {
+	keeper := kv.KeeperOf(o.keys)
+	if keeper.RequireVersion(ctx, version.Seventh) != nil {
+		return false
+	}
+
+	var stats command.QueueStats
+	res, err := keeper.Query(ctx, &command.Query{Kind: command.QueryStats, Name: queue, N: 1})
+	return err == nil && res.Code == command.OK && command.Decode(res.Body, &stats) == nil && stats.Ready == 0
 }

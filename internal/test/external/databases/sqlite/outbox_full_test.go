@@ -68,8 +68,17 @@ func TestARelayOnAnotherNodeGivesHeadroomOnlyToRowsThatAHandlerAwaits(t *testing
 		require.Equal(t, []string{"awaited"}, r.Tasks(r.Mail))
 		require.Empty(t, r.Tasks(other))
 
-		require.NoError(t, r.Box.Flush(callctx.WithWorkHeadroom(ctx)))
+		// Rows do not pile up in the headroom, because their own tasks may need it.
+		handler, stopHandler := context.WithTimeout(callctx.WithWorkHeadroom(ctx), 20*time.Second)
+		defer stopHandler()
+		require.ErrorIs(t, r.Box.Flush(handler), context.DeadlineExceeded)
 		require.Equal(t, []string{"unrelated"}, r.Tasks(other))
+		require.Equal(t, []string{"awaited"}, r.Tasks(r.Mail))
+
+		task, err := r.Mail.Reserve(ctx, time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, task.Ack(ctx))
+		require.NoError(t, r.Box.Flush(callctx.WithWorkHeadroom(ctx)))
 	})
 }
 
