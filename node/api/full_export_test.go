@@ -1,8 +1,6 @@
 package api
 
-// AssumeClusterVersion makes the handler, but not its node, act as in a cluster of that version.
+// AssumeClusterVersion makes the handlers of h's node, but not its replica, act as in a cluster of that version.
 func AssumeClusterVersion(h *Handler, v int) {
-	host := *h.host
-	host.ClusterVersion = func() int { return v }
-	h.host = &host
+	h.host.ClusterVersion = func() int { return v }
 }

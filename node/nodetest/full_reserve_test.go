@@ -57,8 +57,11 @@ func (r *reserveRig) queue(name string, tasks int) *workqueue.Queue[[]byte] {
 }
 
 func (r *reserveRig) run(f func(ctx context.Context) error) {
-	done := make(chan error)
-	go func() { done <- f(r.t.Context()) }()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = f(r.t.Context()) // it ends with the test
+	}()
 	r.t.Cleanup(func() { <-done })
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -141,6 +142,7 @@ func (f *fullSite) await(what string, done func() bool) {
 	for began := time.Now(); !done(); f.refill() {
 		require.Less(f.t, time.Since(began), 2*time.Minute, "waiting for %s", what)
 		time.Sleep(2 * time.Second)
+		synctest.Wait()
 	}
 }
 
