@@ -137,7 +137,7 @@ func TestEveryStateTakesTheBackupOfEveryOther(t *testing.T) {
 			require.NoError(t, b.m.Restore(into))
 			b.m.migrate(backup[0], b.m.clock, b.m.wall) // a backup above the cluster's version is refused
 			b.index, b.clock = b.m.applied, b.m.clock
-			b.m.bound(&apply{}, &command.Bounds{Sessions: 1000, AllAnswers: 1 << 30, Outstanding: 1000, Answers: 1 << 20, Backup: 1 << 30})
+			b.m.bound(&apply{}, &command.Bounds{Sessions: 1000, AllAnswers: 1 << 30, Outstanding: 1000, Answers: 1 << 20, Backup: 1 << 30, Memory: 1 << 30})
 			b.add(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1 << 60, Node: "operator"})
 			b.ids = []command.SessionID{command.SessionID(b.apply(b.entry()).Answers[0].Result.N)}
 			require.Equal(t, command.OK, b.bring(backup).Code)
