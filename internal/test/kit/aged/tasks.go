@@ -232,3 +232,21 @@ func (b *builder) groups() {
 		b.do(b.app, command.OpCloseGroup, &command.CloseGroup{Queue: queue, ID: final})
 	}
 }
+
+// omittedError leaves a task that failed while there was no memory for its error.
+func (b *builder) omittedError() {
+	if b.version < version.Seventh {
+		return
+	}
+
+	const queue, defaultMemory = "aged/omitted", 1 << 40
+	b.submit(queue, command.TaskSpec{}, command.TaskSpec{}) // the first error is always stored
+	worker := b.open("worker")
+	claims := b.claim(worker, queue, 2)
+
+	b.do(b.app, command.OpBounds, &command.Bounds{Memory: 1 << 10})
+	for _, task := range claims {
+		b.finish(worker, queue, task, command.End{How: command.EndRetry, Delay: long / 2, Err: "try again"})
+	}
+	b.do(b.app, command.OpBounds, &command.Bounds{Memory: defaultMemory})
+}
