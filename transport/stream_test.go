@@ -248,7 +248,7 @@ func TestBadHellosEndTheConnection(t *testing.T) {
 		"no msgpack":           append([]byte{byte(classControl)}, appendFrame(nil, frameHello, []byte{0xc1})...),
 		"another's name":       helloOf(t, func(h *hello) { h.Name = "a" }),
 		"another boot":         helloOf(t, func(h *hello) { h.Boot = 9 }),
-		"a later version":      helloOf(t, func(h *hello) { h.Oldest, h.Newest = 7, 9 }),
+		"a later version":      helloOf(t, func(h *hello) { h.Oldest, h.Newest = 107, 109 }),
 		"no address":           helloOf(t, func(h *hello) { h.Addr = "here" }),
 		"an unknown purpose":   helloOf(t, func(h *hello) { h.Purpose = 7 }),
 		"nothing, for so long": {byte(classControl)},
