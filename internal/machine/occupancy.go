@@ -24,9 +24,10 @@ type QueueOccupancy = tasktable.QueueOccupancy
 
 // Occupancy estimates what holds the memory of a full cluster, in bytes. It is only for observers: no rule depends on it.
 type Occupancy struct {
-	Limit, Stored int64
-	Excess        int64 // what must be freed before tasks of any size are admitted
-	RefusesSteps  bool  // a saga may be unable to record a step
+	Limit, Stored  int64
+	Excess         int64 // what must be freed before tasks of any size are admitted
+	RefusesSteps   bool  // a saga may be unable to record a step
+	RefusesFanOuts bool  // handlers may be unable to add to a backlog, so producers are far from it
 
 	Queues             map[string]QueueOccupancy
 	Runs, FinishedRuns map[string]int64 // by saga
@@ -43,10 +44,11 @@ func (m *Machine) Occupancy() *Occupancy {
 	used := m.sharedMemory()
 	return &Occupancy{
 		Limit: int64(m.limit.Memory), Stored: int64(m.storedMemory()),
-		Excess:       int64(used + table.Allocated(command.MaxTxnBytes) - m.memoryFor(command.BacklogShare, command.NoHeadroom)),
-		RefusesSteps: used+largestRun > m.memoryFor(command.DataShare, command.WorkHeadroom),
-		Queues:       m.tasks.Occupancy(m.clock, m.wall),
-		Runs:         map[string]int64{}, FinishedRuns: map[string]int64{},
+		Excess:         int64(used + table.Allocated(command.MaxTxnBytes) - m.memoryFor(command.BacklogShare, command.NoHeadroom)),
+		RefusesSteps:   used+largestRun > m.memoryFor(command.DataShare, command.WorkHeadroom),
+		RefusesFanOuts: used+command.MaxTxnBytes > m.memoryFor(command.BacklogShare, command.WorkHeadroom),
+		Queues:         m.tasks.Occupancy(m.clock, m.wall),
+		Runs:           map[string]int64{}, FinishedRuns: map[string]int64{},
 	}
 }
 

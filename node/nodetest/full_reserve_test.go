@@ -140,6 +140,27 @@ func TestAFanOutThatHasFilledTheMemoryDrainsWhateverItsTasksWrite(t *testing.T) 
 	})
 }
 
+func TestDeferredTasksHoldBackOnlyOtherDeferredTasks(t *testing.T) {
+	withReserveRig(t, func(t *testing.T, r *reserveRig) {
+		render, mail := r.queue("render", 0), r.queue("mail", 0)
+		reminder, err := mail.Submit(t.Context(), make([]byte, 100_000), workqueue.Delay(24*time.Hour))
+		require.NoError(t, err)
+		r.fill(func(ctx context.Context, _ int, payload []byte) error { return onlyErr(render.Submit(ctx, payload)) })
+
+		work := callctx.WithWorkHeadroom(t.Context())
+		require.NoError(t, onlyErr(mail.Submit(work, nil)))
+		require.ErrorIs(t, onlyErr(mail.Submit(work, nil, workqueue.Delay(time.Hour))), workqueue.ErrFull)
+		require.ErrorIs(t, onlyErr(mail.Submit(work, nil, workqueue.After(reminder.ID))), workqueue.ErrFull)
+		require.ErrorIs(t, onlyErr(mail.OpenGroup(work, nil)), workqueue.ErrFull)
+
+		// A task that has snoozed is backlog, or a stage that is refused would take the whole reserve.
+		r.handle(mail, func(context.Context, *bytesTask) error { return workqueue.Snooze(time.Hour) })
+		require.NoError(t, onlyErr(mail.Submit(work, make([]byte, 100_000))))
+		time.Sleep(time.Second)
+		require.ErrorIs(t, onlyErr(mail.Submit(work, nil)), workqueue.ErrFull)
+	})
+}
+
 func TestNoKindOfWriteOrWorkerPaysAnAttemptForAUsedUpReserve(t *testing.T) {
 	withReserveRig(t, func(t *testing.T, r *reserveRig) {
 		writes := r.writes()

@@ -43,7 +43,7 @@ func TestAFullSiteKeepsServing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if !tc.exhaust && !*everyFullSite {
-				t.Skip("runs with -fullsite.all")
+				t.Skip("filling a site is slow, so only the case with a used-up reserve runs without -fullsite.all")
 			}
 			synctest.Test(t, func(t *testing.T) {
 				f := newFullSite(t, tc.mib, tc.exhaust)
