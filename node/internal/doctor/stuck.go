@@ -28,8 +28,12 @@ func (e *examination) checkStuck(memory node.LimitUsage) bool {
 		}
 	}
 
-	steps := slices.Concat(harmless, []string{e.raiseStep(r)}, destructive, []string{"See docs/full-cluster.md."})
-	steps = slices.DeleteFunc(steps, func(step string) bool { return step == "" })
+	var steps []string
+	for _, step := range slices.Concat(harmless, []string{e.raiseStep(r)}, destructive, []string{"See docs/full-cluster.md."}) {
+		if step != "" && !slices.Contains(steps, step) {
+			steps = append(steps, step)
+		}
+	}
 	e.reportOn(subject, Error, "memory_stuck", strings.Join(steps, " "),
 		"The cluster is stuck: its memory_bytes of %s is full and does not drain. %s", sizing.Format(r.Limit), r)
 	return true

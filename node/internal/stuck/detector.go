@@ -6,6 +6,7 @@
 package stuck
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -26,10 +27,12 @@ const (
 
 // Detector follows one full cluster. The zero value is ready.
 type Detector struct {
-	now    time.Duration // for which the cluster has been observed as full
-	moved  time.Duration // when memory was last freed or reused, whoever holds the rest
-	data   int64         // a recent low of the memory outside tasks
-	queues map[string]queue
+	now      time.Duration // for which the cluster has been observed as full
+	moved    time.Duration // when memory outside tasks was last freed
+	clearing time.Duration // when a queue last worked off a backlog that gets no new tasks
+	sourced  time.Duration // when new tasks could last have come from producers, or from a first stage that advances
+	data     int64         // a recent low of the memory outside tasks
+	queues   map[string]queue
 }
 
 // queue is the last observation of a queue, with the times of its last changes.
@@ -38,6 +41,7 @@ type queue struct {
 	finished  time.Duration // a task succeeded or was removed
 	worked    time.Duration // likewise, or the queue was merely slow
 	attempted time.Duration // 0 if no attempt was seen
+	refilled  time.Duration // it got new tasks
 	purged    time.Duration // the dead tasks became fewer
 }
 
@@ -53,17 +57,24 @@ func (d *Detector) Observe(o *machine.Occupancy) *Report {
 	if d.queues == nil {
 		d.moved = d.now
 	}
+	if d.queues == nil || !o.RefusesFanOuts {
+		d.sourced = d.now
+	}
 	d.followQueues(o)
 	d.followData(o)
 
-	idle, moving := d.divide(o)
+	memory := d.divide(o)
+	if !d.recent(d.sourced) && slices.ContainsFunc(memory.idle, Holder.mayRepeatSubmits) {
+		memory.moving = 0 // what finishes is only submitted again
+	}
+
 	switch {
-	case d.recent(d.moved), moving >= min(o.Excess, o.Limit/notableShare):
+	case d.recent(d.moved), memory.moving >= min(o.Excess, o.Limit/notableShare):
 		return nil
-	case moving+o.Expiring >= max(o.Excess, backlogBytes(idle)): // a cache must not hide a larger backlog
+	case memory.moving+memory.timed >= max(o.Excess, backlogBytes(memory.idle)): // a cache or reminders must not hide a larger backlog
 		return nil
 	}
-	return &Report{Limit: o.Limit, Stored: o.Stored, Holders: mainHolders(idle, o)}
+	return &Report{Limit: o.Limit, Stored: o.Stored, Holders: mainHolders(memory.idle, o)}
 }
 
 func (d *Detector) recent(at time.Duration) bool { return at != 0 && d.now-at < patience }
@@ -73,7 +84,7 @@ func (d *Detector) followQueues(o *machine.Occupancy) {
 	for name, is := range o.Queues {
 		q, known := d.queues[name]
 		if !known {
-			q = queue{QueueOccupancy: is, finished: d.now, worked: d.now}
+			q = queue{QueueOccupancy: is, finished: d.now, worked: d.now, refilled: d.now}
 		}
 		was := q.QueueOccupancy
 		q.QueueOccupancy = is
@@ -83,7 +94,7 @@ func (d *Detector) followQueues(o *machine.Occupancy) {
 		if succeeded || tasks < tasksBefore {
 			q.finished, q.worked = d.now, d.now
 		}
-		if isSlow(name, o) && d.now-q.finished < slowestTask {
+		if (isSlow(name, o) || is.Saves > was.Saves) && d.now-q.finished < slowestTask {
 			q.worked = d.now
 		}
 		if is.Running > 0 || is.LastReturned > was.LastReturned {
@@ -93,10 +104,16 @@ func (d *Detector) followQueues(o *machine.Occupancy) {
 			q.purged = d.now
 		}
 
-		// The reserve keeps the children of fan-outs few, while their unfinished parents hold the memory.
-		refilled := is.Succeeded+tasks > was.Succeeded+tasksBefore
-		if succeeded && refilled && is.Bytes >= smallBytes {
-			d.moved = d.now
+		// A queue that keeps getting new tasks proves little, because handlers that are refused halfway
+		// through a loop may repeat their first submits in every attempt.
+		if is.Succeeded+tasks > was.Succeeded+tasksBefore {
+			q.refilled = d.now
+		}
+		if q.worked == d.now && d.now-q.refilled >= patience/2 {
+			d.sourced = d.now
+			if succeeded && is.Bytes-is.DeferredBytes >= smallBytes {
+				d.clearing = d.now
+			}
 		}
 		next[name] = q
 	}

@@ -9,15 +9,23 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-// divide returns the holders that have not moved recently, and the memory of those that have.
-func (d *Detector) divide(o *machine.Occupancy) (idle []Holder, moving int64) {
-	add := func(h Holder, moves bool) {
-		if moves {
-			moving += h.Bytes
-		} else if h.Bytes > 0 {
-			idle = append(idle, h)
-		}
+// division is the memory of a full cluster, by its prospects.
+type division struct {
+	moving int64 // that workers are freeing
+	timed  int64 // that only time frees: keys that expire, and the deferred tasks of queues that move
+	idle   []Holder
+}
+
+func (v *division) add(h Holder, moves bool) {
+	if moves {
+		v.moving += h.Bytes
+	} else if h.Bytes > 0 {
+		v.idle = append(v.idle, h)
 	}
+}
+
+func (d *Detector) divide(o *machine.Occupancy) division {
+	v := division{timed: o.Expiring}
 
 	sagas := map[string]int64{}
 	maps.Copy(sagas, o.Runs)
@@ -26,24 +34,33 @@ func (d *Detector) divide(o *machine.Occupancy) (idle []Holder, moving int64) {
 			sagas[saga] += q.Bytes + q.DeadBytes
 			continue
 		}
-		add(Holder{Kind: Queue, Name: name, Bytes: q.Bytes, Cause: d.cause(q)}, d.recent(q.worked))
-		add(Holder{Kind: DeadTasks, Name: name, Bytes: q.DeadBytes}, d.recent(q.purged))
+		if d.moves(q) {
+			v.timed += q.DeferredBytes
+			q.Bytes -= q.DeferredBytes
+		}
+		v.add(Holder{Kind: Queue, Name: name, Bytes: q.Bytes, Cause: d.cause(q)}, d.moves(q))
+		v.add(Holder{Kind: DeadTasks, Name: name, Bytes: q.DeadBytes}, d.recent(q.purged))
 	}
 
 	rest := dataBytes(o) - o.Keys
 	for name, bytes := range sagas {
 		q := d.queues[machine.SagaPrefix+name]
-		add(Holder{Kind: Saga, Name: name, Bytes: bytes, Cause: d.cause(q)}, d.recent(q.worked))
+		v.add(Holder{Kind: Saga, Name: name, Bytes: bytes, Cause: d.cause(q)}, d.moves(q))
 		rest -= o.Runs[name]
 	}
 	for name, bytes := range o.FinishedRuns {
-		add(Holder{Kind: FinishedRuns, Name: name, Bytes: bytes}, false)
+		v.add(Holder{Kind: FinishedRuns, Name: name, Bytes: bytes}, false)
 		rest -= bytes
 	}
 
-	add(Holder{Kind: Keys, Bytes: o.Keys}, false)
-	add(Holder{Kind: Other, Bytes: rest}, false)
-	return idle, moving
+	v.add(Holder{Kind: Keys, Bytes: o.Keys}, false)
+	v.add(Holder{Kind: Other, Bytes: rest}, false)
+	return v
+}
+
+// moves reports whether a queue makes progress, or may only be waiting for a later stage that does.
+func (d *Detector) moves(q queue) bool {
+	return d.recent(q.worked) || (d.cause(q) == Unfinished && d.recent(d.clearing))
 }
 
 func (d *Detector) cause(q queue) Cause {
@@ -58,22 +75,28 @@ func (d *Detector) cause(q queue) Cause {
 	return Waiting
 }
 
+// dueLater reports whether h is a queue whose tasks only wait, which is no fault.
+func (h Holder) dueLater() bool { return h.Kind == Queue && h.Cause == Waiting }
+
+// mayRepeatSubmits reports whether h is a backlog whose attempts run without finishing or saving a cursor.
+func (h Holder) mayRepeatSubmits() bool { return h.Cause == Unfinished && h.Bytes >= smallBytes }
+
 func backlogBytes(holders []Holder) (n int64) {
 	for _, h := range holders {
-		if h.Kind == Queue || h.Kind == Saga {
+		if (h.Kind == Queue || h.Kind == Saga) && !h.dueLater() {
 			n += h.Bytes
 		}
 	}
 	return n
 }
 
-// mainHolders returns the largest holder of each kind that matters, beginning with the largest kind.
+// mainHolders returns the largest holder of each kind and cause that matters, beginning with the largest kind.
 func mainHolders(idle []Holder, o *machine.Occupancy) (kinds []Holder) {
 	slices.SortFunc(idle, func(a, b Holder) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 	})
 	for _, h := range idle {
-		if i := slices.IndexFunc(kinds, func(k Holder) bool { return k.Kind == h.Kind }); i >= 0 {
+		if i := slices.IndexFunc(kinds, func(k Holder) bool { return k.Kind == h.Kind && k.Cause == h.Cause }); i >= 0 {
 			kinds[i].More++
 			kinds[i].MoreBytes += h.Bytes
 		} else {
@@ -82,11 +105,13 @@ func mainHolders(idle []Holder, o *machine.Occupancy) (kinds []Holder) {
 	}
 	slices.SortStableFunc(kinds, func(a, b Holder) int { return cmp.Compare(b.total(), a.total()) })
 
-	// A smaller kind matters if freeing it would go far to make room. Tasks that are due later are no fault.
+	// A smaller kind matters if freeing it would go far to make room, or if it may be a stage of work that is refused.
+	refused := slices.ContainsFunc(kinds, func(h Holder) bool { return h.Cause == Unfinished })
 	var named []Holder
 	for i, h := range kinds {
-		dueLater := h.Kind == Queue && h.Cause == Waiting
-		if i == 0 || (!dueLater && h.total() >= max(o.Excess/2, o.Limit/notableShare)) {
+		large := h.total() >= max(o.Excess/2, o.Limit/notableShare)
+		mayBlock := refused && h.Cause != "" && h.Cause != Waiting && h.Bytes >= smallBytes
+		if i == 0 || mayBlock || (large && !h.dueLater()) {
 			named = append(named, h)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 type Report struct {
 	Limit   int64    `json:"limit_bytes"`
 	Stored  int64    `json:"stored_bytes"`
-	Holders []Holder `json:"holders"` // at most one of each kind, the largest kind first
+	Holders []Holder `json:"holders"` // at most one of each kind and cause, the largest kind first
 }
 
 // Holder is something whose memory is not being freed.
@@ -21,7 +21,7 @@ type Holder struct {
 	Bytes int64  `json:"bytes"`
 	Cause Cause  `json:"cause,omitempty"` // of a Queue or Saga
 
-	// More and MoreBytes describe the smaller holders of this kind.
+	// More and MoreBytes describe the smaller holders of this kind and cause.
 	More      int   `json:"more,omitempty"`
 	MoreBytes int64 `json:"more_bytes,omitempty"`
 }
