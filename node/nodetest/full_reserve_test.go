@@ -150,7 +150,7 @@ func TestDeferredTasksHoldBackOnlyOtherDeferredTasks(t *testing.T) {
 		work := callctx.WithWorkHeadroom(t.Context())
 		require.NoError(t, onlyErr(mail.Submit(work, nil)))
 		require.ErrorIs(t, onlyErr(mail.Submit(work, nil, workqueue.Delay(time.Hour))), workqueue.ErrFull)
-		require.ErrorIs(t, onlyErr(mail.Submit(work, nil, workqueue.After(reminder.ID))), workqueue.ErrFull)
+		require.ErrorIs(t, onlyErr(mail.Submit(work, nil, workqueue.After(reminder))), workqueue.ErrFull)
 		require.ErrorIs(t, onlyErr(mail.OpenGroup(work, nil)), workqueue.ErrFull)
 
 		// A task that has snoozed is backlog, or a stage that is refused would take the whole reserve.
