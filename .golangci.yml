@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  build-tags: [procedures, upgrade, promtool, sqlite]
+  build-tags: [procedures, upgrade, promtool, sqlite, whitebox]
 
 linters:
   default: standard # errcheck, govet, ineffassign, staticcheck, unused

@@ -2,7 +2,8 @@
 # A step is a function step_NAME. It runs in a subshell, with a directory of its own in $tmp.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export GOFLAGS=-mod=readonly GOWORK=off CLATTER_TESTS=all
+# Debug information takes a tenth of the compiler's time, and stack traces do not need it.
+export GOFLAGS='-mod=readonly -tags=whitebox -gcflags=all=-dwarf=false' GOWORK=off CLATTER_TESTS=all
 . .ci/modules.sh
 
 fail() {
@@ -81,6 +82,10 @@ sqlite_tests() {
 	return $status
 }
 
+# These packages of internal/test/external need nothing but Go. rig_tests [FLAG]... tests them.
+rigs=(./costtest ./fleettest ./modeltest ./scale ./soak/...)
+rig_tests() { go -C internal/test/external test -vet=off -timeout 2h "$@" "${rigs[@]}"; }
+
 tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
 
 # These packages are single-threaded, or do their work in other processes.
@@ -104,10 +109,11 @@ race() {
 }
 
 # compile_for OS/ARCH MODULE [PACKAGE]... compiles the module's packages and tests for another platform, without optimizing or linking.
+# With -trimpath, a nested module would compile the main module again.
 compile_for() {
 	echo "$1: module $2, with its tests"
 	local packages=("${@:3}")
-	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" list -tags sqlite -trimpath -gcflags='-N -l -dwarf=false' -export -test "${packages[@]:-./...}" >/dev/null
+	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" list -tags sqlite,upgrade,whitebox -gcflags='all=-N -l -dwarf=false' -export -test "${packages[@]:-./...}" >/dev/null
 }
 
 # cross_build DIR OS/ARCH builds the command in DIR for another platform.

@@ -24,7 +24,7 @@ import (
 func slowNetworkTest(t *testing.T, f func(*testing.T)) {
 	testsize.Large(t)
 	if flag.Lookup("test.run").Value.String() == "" && os.Getenv("CLATTER_TESTS") != "long" {
-		t.Skip("a slow test: select it with -run, as .ci/long networks does")
+		t.Skip("a slow test: select it with -run, or set CLATTER_TESTS=long")
 	}
 	t.Parallel()
 	netns.Run(t, f)

@@ -29,25 +29,29 @@ jobs:
           path: |
             /go
             ~/.cache/go-build
-          key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}
+          # A cache never changes once it is saved, so each commit saves its own and starts from the latest.
+          key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}-${{ github.sha }}
+          restore-keys: go-${{ hashFiles('**/go.sum', '.ci/lint') }}-
       - uses: mamba-org/setup-micromamba@v3 # installs the S3 server, and Python, Node.js and the linters for the API clients
         with:
           init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
       - shell: bash
         run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"
+      - name: Keep only the builds that this run has used
+        run: find ~/.cache/go-build -type f -mmin +180 -delete # Go marks a used file at most once an hour
       - name: Report failed steps
         if: ${{ !cancelled() }}
         run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY"
 
-  # A push may hold several commits, so each runs all three parts of the step race.
+  # A push may hold several commits, so each also runs the two parts of the step race that the job above leaves out.
   race:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        sample: [0, 1, 2]
+        offset: [1, 2]
     container:
       image: golang:1.26-bookworm
       options: --init
@@ -56,5 +60,12 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/cache/restore@v5
+        with:
+          path: |
+            /go
+            ~/.cache/go-build
+          key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}-${{ github.sha }}
+          restore-keys: go-${{ hashFiles('**/go.sum', '.ci/lint') }}-
       - run: chown -R "$(id -u)" .
-      - run: CI_SAMPLE=${{ matrix.sample }} .ci/run race
+      - run: CI_SAMPLE=$(($(git rev-list --count HEAD) + ${{ matrix.offset }})) .ci/run race

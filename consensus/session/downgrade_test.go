@@ -16,7 +16,7 @@ import (
 
 // herald lets a test say what the cluster would, at any moment.
 type herald struct {
-	*session.Scene
+	*Scene
 	tell func(command.Event)
 }
 
@@ -29,7 +29,7 @@ func (h *herald) Route(id command.SessionID, fn func(command.Event)) (stop func(
 // one of some thousand runs: with a Downgrade that passes on nothing.
 func TestARevocationDuringADowngradeIsNotLost(t *testing.T) {
 	testsize.Medium(t)
-	c := &herald{Scene: session.NewScene(t)}
+	c := &herald{Scene: NewScene(t)}
 	k := session.NewKeeper(c, "a", 1, 0, time.Hour, time.Second, slog.New(slog.DiscardHandler))
 	defer k.Close()
 	m := lock.NewRW(k, "m")

@@ -1,15 +1,12 @@
+//go:build whitebox
+
 package session
 
 import (
-	"context"
-	"hash/fnv"
 	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Sleeper is a keeper on a machine that tests suspend.
@@ -18,10 +15,10 @@ type Sleeper struct {
 	asleep atomic.Int64
 }
 
-// NewSleeper is a node of a cluster of its own, which is never suspended.
-func NewSleeper(t *testing.T, ttl time.Duration) *Sleeper {
+// NewSleeper returns a node of c, which itself is never suspended.
+func NewSleeper(t *testing.T, c Cluster, ttl time.Duration) *Sleeper {
 	s := &Sleeper{}
-	s.Keeper = newKeeper(newFake(), "a", 1, 1, ttl, time.Second, slog.New(slog.DiscardHandler))
+	s.Keeper = newKeeper(c, "a", 1, 1, ttl, time.Second, slog.New(slog.DiscardHandler))
 	s.Keeper.asleep = func() time.Duration { return time.Duration(s.asleep.Load()) }
 	s.Keeper.work.Go(s.Keeper.renew)
 	t.Cleanup(s.Keeper.Close)
@@ -41,90 +38,23 @@ func (k *Keeper) Books() (n int) {
 	return n
 }
 
-// Scene is a fake cluster with several nodes.
-type Scene struct {
-	t *testing.T
-	*fake
-}
+const (
+	NoticeGrace = noticeGrace
+	MaxInsisted = maxInsisted
+	MaxUndoers  = maxUndoers
+)
 
-// NewScene is one without nodes.
-func NewScene(t *testing.T) *Scene { return &Scene{t, newFake()} }
+var (
+	Now     = (*Keeper).now
+	All     = (*Keeper).all
+	Event   = (*Session).event
+	Renewed = (*Session).renewed
+	Heed    = (*Session).heed
+	Life    = (*Session).life
+)
 
-// Sent counts the commands so far.
-func (c *Scene) Sent() int { return c.sentAll() }
+// AdvanceClock moves the keeper's clock forward without running any timer.
+func AdvanceClock(k *Keeper, d time.Duration) { k.base = k.base.Add(-d) }
 
-// Mute loses whatever the cluster would tell of itself.
-func (c *Scene) Mute() {
-	c.set(func() { c.notice = func(command.Event) bool { return false } })
-}
-
-// Refuse answers the next command of a kind in place of the cluster, once.
-func (c *Scene) Refuse(op command.Op, with command.Result) {
-	c.set(func() { c.refuse[op] = with })
-}
-
-// State is the replicated state, as it stands in a snapshot.
-func (c *Scene) State() []byte {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.m.Encode()
-}
-
-// Log is all that was ever sent.
-func (c *Scene) Log() []byte {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.log
-}
-
-// Member is a node that can be cut off.
-type Member struct {
-	*Keeper
-	cut   atomic.Bool
-	delay atomic.Int64
-}
-
-// Delay is how long everything takes that the node sends from now on.
-func (m *Member) Delay(d time.Duration) { m.delay.Store(int64(d)) }
-
-// Cut loses what the node sends, and what it is told.
-func (m *Member) Cut(off bool) { m.cut.Store(off) }
-
-// Node starts the boot'th process of a node on its own directory.
-func (c *Scene) Node(name string, boot uint64) *Member {
-	dir := fnv.New64a()
-	dir.Write([]byte(name))
-	m := &Member{}
-	m.Keeper = NewKeeper(wire{c.fake, m}, name, boot, dir.Sum64(), 10*time.Second, time.Second, slog.New(slog.DiscardHandler))
-	c.t.Cleanup(m.Keeper.Close)
-	return m
-}
-
-// wire is the way from a node to the fake cluster.
-type wire struct {
-	*fake
-	member *Member
-}
-
-func (w wire) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
-	if w.member.cut.Load() {
-		<-ctx.Done()
-		return command.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
-	}
-	if d := time.Duration(w.member.delay.Load()); d > 0 {
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
-			return command.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
-		}
-	}
-	return w.fake.Do(ctx, cmd)
-}
-
-func (w wire) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
-	return w.fake.Route(id, func(e command.Event) {
-		if !w.member.cut.Load() {
-			fn(e)
-		}
-	})
-}
+// Warnings counts the warnings that a session keeps.
+func Warnings(s *Session) int { return len(s.warnings) }

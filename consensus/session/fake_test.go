@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -47,8 +48,8 @@ func newFake() *fake {
 }
 
 // keeper is a node of the fake cluster.
-func (f *fake) keeper(t *testing.T, node string, ttl time.Duration) *Keeper {
-	k := NewKeeper(f, node, 1, 1, ttl, time.Second, slog.New(slog.DiscardHandler))
+func (f *fake) keeper(t *testing.T, node string, ttl time.Duration) *session.Keeper {
+	k := session.NewKeeper(f, node, 1, 1, ttl, time.Second, slog.New(slog.DiscardHandler))
 	t.Cleanup(k.Close)
 	return k
 }
@@ -155,13 +156,13 @@ func (f *fake) sentAll() (n int) {
 	return n
 }
 
-func (f *fake) open(s *Session) bool {
-	res, _ := f.Query(nil, &command.Query{Kind: command.QuerySession, Session: s.id})
+func (f *fake) open(s *session.Session) bool {
+	res, _ := f.Query(nil, &command.Query{Kind: command.QuerySession, Session: command.SessionID(s.ID())})
 	return res.Code == command.OK
 }
 
 // line asks for the lock "m" and returns the sequence and, unless it was granted, who waits.
-func line(t *testing.T, s *Session) (seq uint64, granted <-chan command.Event) {
+func line(t *testing.T, s *session.Session) (seq uint64, granted <-chan command.Event) {
 	seq = s.Sequence()
 	s.Await(seq, command.SpaceLock, "m")
 	_, err := s.DoAt(t.Context(), seq, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "m"})
@@ -169,7 +170,7 @@ func line(t *testing.T, s *Session) (seq uint64, granted <-chan command.Event) {
 	return seq, s.News(seq)
 }
 
-func release(t *testing.T, s *Session, seq uint64, token command.Token) {
+func release(t *testing.T, s *session.Session, seq uint64, token command.Token) {
 	_, err := s.Do(t.Context(), command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "m", Target: seq, Token: token})
 	require.NoError(t, err)
 }
@@ -177,8 +178,8 @@ func release(t *testing.T, s *Session, seq uint64, token command.Token) {
 // holder keeps what it was told last.
 type holder struct {
 	lost   error
-	wanted Revocation
+	wanted session.Revocation
 }
 
-func (h *holder) Lost(cause error)    { h.lost = cause }
-func (h *holder) Wanted(r Revocation) { h.wanted = r }
+func (h *holder) Lost(cause error)            { h.lost = cause }
+func (h *holder) Wanted(r session.Revocation) { h.wanted = r }

@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -22,7 +23,7 @@ func TestARefusalSaysWhichBoundItIs(t *testing.T) {
 			if res.Code == command.OK {
 				return nil
 			}
-			return Refused("do", res)
+			return session.Refused("do", res)
 		}
 		bounds := command.Bounds{Counters: 1, Keys: 1, Blocks: 1, Requests: 1}
 		require.NoError(t, do(command.OpBounds, &bounds))
@@ -45,7 +46,7 @@ func TestARefusalSaysWhichBoundItIs(t *testing.T) {
 			require.ErrorIs(t, err, consensus.ErrOverloaded)
 			require.ErrorContains(t, err, text)
 		}
-		err = Refused("do", command.Result{Code: command.WindowFull, N: 1, Body: []byte("bytes of answers of all sessions are not acknowledged")})
+		err = session.Refused("do", command.Result{Code: command.WindowFull, N: 1, Body: []byte("bytes of answers of all sessions are not acknowledged")})
 		require.ErrorIs(t, err, consensus.ErrOverloaded)
 		require.ErrorContains(t, err, "at most 1 bytes of answers of all sessions are not acknowledged")
 	})

@@ -1,9 +1,8 @@
-package session
+package session_test
 
 import (
 	"context"
 	"errors"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -35,7 +35,7 @@ func TestAnOwnerWhoFallsIllLosesItsSessionInTime(t *testing.T) {
 				f := newFake()
 				k := f.keeper(t, "a", ttl)
 				var sick atomic.Bool
-				s, err := k.Session(t.Context(), ttl, WithHealth(every, func(ctx context.Context) error {
+				s, err := k.Session(t.Context(), ttl, session.WithHealth(every, func(ctx context.Context) error {
 					if sick.Load() {
 						return ill(ctx)
 					}
@@ -66,7 +66,7 @@ func TestAnOwnerWhoRecoversInTimeKeepsItsSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newFake().keeper(t, "a", ttl)
 		var sick atomic.Bool
-		s, err := k.Session(t.Context(), ttl, WithHealth(time.Second, func(context.Context) error {
+		s, err := k.Session(t.Context(), ttl, session.WithHealth(time.Second, func(context.Context) error {
 			if sick.Load() {
 				return errDisk
 			}
@@ -88,7 +88,7 @@ func TestACheckThatIsMeantForTheOpeningAloneRunsOnce(t *testing.T) {
 		k := newFake().keeper(t, "a", ttl)
 		time.Sleep(time.Second) // no sum of the owner's clock and the longest time may wrap around
 		var checks atomic.Int64
-		s, err := k.Session(t.Context(), ttl, WithHealth(1<<63-1, func(context.Context) error { checks.Add(1); return nil }))
+		s, err := k.Session(t.Context(), ttl, session.WithHealth(1<<63-1, func(context.Context) error { checks.Add(1); return nil }))
 		require.NoError(t, err)
 		time.Sleep(time.Minute)
 		require.True(t, s.Valid())
@@ -101,18 +101,18 @@ func TestTheSickOpenNoSession(t *testing.T) {
 		f := newFake()
 		k := f.keeper(t, "a", ttl)
 		began := time.Now()
-		for _, o := range []Option{WithHealth(0, errDiskIsGone), WithHealth(-1, errDiskIsGone), WithHealth(time.Second, nil)} {
+		for _, o := range []session.Option{session.WithHealth(0, errDiskIsGone), session.WithHealth(-1, errDiskIsGone), session.WithHealth(time.Second, nil)} {
 			_, err := k.Session(t.Context(), ttl, o)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
-		_, err := k.Session(t.Context(), ttl, WithHealth(time.Second, errDiskIsGone))
+		_, err := k.Session(t.Context(), ttl, session.WithHealth(time.Second, errDiskIsGone))
 		require.ErrorIs(t, err, errDisk)
 		require.Zero(t, time.Since(began))
-		_, err = k.Session(t.Context(), ttl, WithHealth(time.Second, func(ctx context.Context) error { <-ctx.Done(); return nil }))
+		_, err = k.Session(t.Context(), ttl, session.WithHealth(time.Second, func(ctx context.Context) error { <-ctx.Done(); return nil }))
 		require.ErrorContains(t, err, "has not returned for 1s")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		_, err = k.Session(ctx, ttl, WithHealth(time.Second, func(ctx context.Context) error { <-ctx.Done(); return nil }))
+		_, err = k.Session(ctx, ttl, session.WithHealth(time.Second, func(ctx context.Context) error { <-ctx.Done(); return nil }))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Zero(t, f.sentAll(), "nothing is sent")
 	})
@@ -165,23 +165,4 @@ func closed(c <-chan struct{}) bool {
 	default:
 		return false
 	}
-}
-
-func TestWarningsCostNoGoroutinesAndAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		k := newFake().keeper(t, "a", ttl)
-		synctest.Wait()
-		before := runtime.NumGoroutine()
-		for range 100 {
-			s, err := k.Session(t.Context(), ttl)
-			require.NoError(t, err)
-			for i := range 1000 {
-				s.NearExpiry(time.Duration(i) * 10 * time.Millisecond)
-				s.NearExpiry(time.Duration(-i))
-			}
-			require.LessOrEqual(t, len(s.warnings), 101)
-		}
-		synctest.Wait()
-		require.LessOrEqual(t, runtime.NumGoroutine(), before+2, "a renewal may be under way")
-	})
 }

@@ -9,13 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestACancelThatIsRefusedIsSentAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		h, err := lock.New(a.Keeper, "m").Lock(t.Context())
 		require.NoError(t, err)

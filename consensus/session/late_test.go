@@ -1,4 +1,6 @@
-package session
+//go:build whitebox
+
+package session_test
 
 import (
 	"context"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 )
@@ -65,9 +68,9 @@ func TestTasksThatARenewalHasOvertakenAreNotTakenForLost(t *testing.T) {
 			}
 		})
 		f.delay(5*time.Second, flow.IsBarrier)
-		s.renewed(k.now(), k.now(), command.SessionState{Open: true, Assigned: 1})
+		session.Renewed(s, session.Now(k), session.Now(k), command.SessionState{Open: true, Assigned: 1})
 		time.Sleep(5 * time.Second)
-		s.event(command.Event{Kind: command.EventAssigned, N: 1})
+		session.Event(s, command.Event{Kind: command.EventAssigned, N: 1})
 		time.Sleep(time.Second)
 		require.Zero(t, rereads.Load())
 	})

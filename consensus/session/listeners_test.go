@@ -1,4 +1,6 @@
-package session
+//go:build whitebox
+
+package session_test
 
 import (
 	"log/slog"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -24,11 +27,11 @@ func TestARenewalRepairsANoticeThatHadNoListener(t *testing.T) {
 			k := newFake().keeper(t, "a", ttl)
 			s, err := k.Default(t.Context())
 			require.NoError(t, err)
-			s.event(c.notice)
+			session.Event(s, c.notice)
 			var rereads atomic.Int64
 			s.Tasks(func(command.Event) { rereads.Add(1) })
-			s.renewed(k.now(), k.now(), c.state)
-			time.Sleep(3 * noticeGrace)
+			session.Renewed(s, session.Now(k), session.Now(k), c.state)
+			time.Sleep(3 * session.NoticeGrace)
 			require.EqualValues(t, 1, rereads.Load(), name)
 		})
 	}
@@ -36,7 +39,7 @@ func TestARenewalRepairsANoticeThatHadNoListener(t *testing.T) {
 
 // routeSpy calls before ahead of each Route.
 type routeSpy struct {
-	Cluster
+	session.Cluster
 	before func(id command.SessionID, fn func(command.Event))
 }
 
@@ -45,10 +48,10 @@ func (r routeSpy) Route(id command.SessionID, fn func(command.Event)) (stop func
 	return r.Cluster.Route(id, fn)
 }
 
-func spiedKeeper(t *testing.T, before func(k *Keeper, id command.SessionID, fn func(command.Event))) (k *Keeper) {
+func spiedKeeper(t *testing.T, before func(k *session.Keeper, id command.SessionID, fn func(command.Event))) (k *session.Keeper) {
 	t.Helper()
 	spy := routeSpy{newFake(), func(id command.SessionID, fn func(command.Event)) { before(k, id, fn) }}
-	k = NewKeeper(spy, "a", 1, 0, ttl, 0, slog.New(slog.DiscardHandler))
+	k = session.NewKeeper(spy, "a", 1, 0, ttl, 0, slog.New(slog.DiscardHandler))
 	t.Cleanup(k.Close)
 	return k
 }
@@ -56,8 +59,8 @@ func spiedKeeper(t *testing.T, before func(k *Keeper, id command.SessionID, fn f
 // Another caller of Default could otherwise ask for a lock whose grant nobody hears.
 func TestASessionIsRoutedBeforeOtherCallersCanUseIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := spiedKeeper(t, func(k *Keeper, _ command.SessionID, _ func(command.Event)) {
-			require.Empty(t, k.all())
+		k := spiedKeeper(t, func(k *session.Keeper, _ command.SessionID, _ func(command.Event)) {
+			require.Empty(t, session.All(k))
 		})
 		_, err := k.Default(t.Context())
 		require.NoError(t, err)
@@ -66,12 +69,12 @@ func TestASessionIsRoutedBeforeOtherCallersCanUseIt(t *testing.T) {
 
 func TestASessionThatEndsWhileItIsRoutedIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := spiedKeeper(t, func(_ *Keeper, id command.SessionID, fn func(command.Event)) {
+		k := spiedKeeper(t, func(_ *session.Keeper, id command.SessionID, fn func(command.Event)) {
 			fn(command.Event{Kind: command.EventClosed, Session: id})
 		})
 		s, err := k.Open(t.Context(), ttl)
 		require.NoError(t, err)
 		require.False(t, s.Valid())
-		require.Empty(t, k.all())
+		require.Empty(t, session.All(k))
 	})
 }

@@ -1,4 +1,6 @@
-package session
+//go:build whitebox
+
+package session_test
 
 import (
 	"testing"
@@ -6,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -16,11 +19,11 @@ func TestARevocationThatComesBeforeItsHoldStandsWhateverComesAfterIt(t *testing.
 		require.NoError(t, err)
 		seq := s.Sequence()
 		s.Await(seq, command.SpaceLock, "m")
-		s.event(command.Event{Kind: command.EventRevoked, Seq: seq, N: 1, Body: []byte("why")})
-		s.heed([]command.Note{{What: command.NoteEnding, Seq: seq}})
-		s.event(command.Event{Kind: command.EventRevoked, Seq: seq}) // that it will be wanted soon
+		session.Event(s, command.Event{Kind: command.EventRevoked, Seq: seq, N: 1, Body: []byte("why")})
+		session.Heed(s, []command.Note{{What: command.NoteEnding, Seq: seq}})
+		session.Event(s, command.Event{Kind: command.EventRevoked, Seq: seq}) // that it will be wanted soon
 		h := &holder{}
 		s.Hold(seq, h)
-		require.Equal(t, Revocation{Ending: true, Reason: "why"}, h.wanted)
+		require.Equal(t, session.Revocation{Ending: true, Reason: "why"}, h.wanted)
 	})
 }

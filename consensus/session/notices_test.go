@@ -1,4 +1,6 @@
-package session
+//go:build whitebox
+
+package session_test
 
 import (
 	"sync/atomic"
@@ -8,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -22,16 +25,16 @@ func TestClaimsAreReadAgainOnlyIfANoticeStaysMissing(t *testing.T) {
 				rereads.Add(1)
 			}
 		})
-		s.renewed(k.now(), k.now(), command.SessionState{Open: true, Assigned: 1})
-		time.Sleep(noticeGrace / 2)
-		s.event(command.Event{Kind: command.EventAssigned, Seq: 0, N: 1})
-		time.Sleep(2 * noticeGrace)
+		session.Renewed(s, session.Now(k), session.Now(k), command.SessionState{Open: true, Assigned: 1})
+		time.Sleep(session.NoticeGrace / 2)
+		session.Event(s, command.Event{Kind: command.EventAssigned, Seq: 0, N: 1})
+		time.Sleep(2 * session.NoticeGrace)
 		require.Zero(t, rereads.Load(), "the renewal's answer has only overtaken the notice")
 
 		for i, lost := range []command.SessionState{{Open: true, Assigned: 2}, {Open: true, Assigned: 2, Cancels: 1}} {
 			for range 2 {
-				s.renewed(k.now(), k.now(), lost)
-				time.Sleep(3 * noticeGrace)
+				session.Renewed(s, session.Now(k), session.Now(k), lost)
+				time.Sleep(3 * session.NoticeGrace)
 				require.EqualValues(t, i+1, rereads.Load())
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 func TestAnOperatorSeesEverySessionOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		was := own(t, a, open(t, a))
 		many := 2500 // more than two pages
@@ -47,7 +47,7 @@ func TestAnOperatorSeesEverySessionOnce(t *testing.T) {
 
 func TestASessionThatAnOperatorClosesIsFreeOnceItsOwnerHasStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		s := open(t, a)
 		_, err := lock.New(a.Keeper, "beside").Lock(t.Context(), lock.WithSession(s))
@@ -81,7 +81,7 @@ func TestASessionThatAnOperatorClosesIsFreeOnceItsOwnerHasStopped(t *testing.T) 
 
 func TestAnOwnerWhoMissedTheNoticeHearsOfItsEndWithTheNextRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		was := own(t, a, open(t, a))
 		c.Mute()
@@ -96,7 +96,7 @@ func TestAnOwnerWhoMissedTheNoticeHearsOfItsEndWithTheNextRenewal(t *testing.T) 
 
 func TestASessionOfAnUnreachableOwnerIsFreeWhenItsLeaseIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		was := own(t, a, open(t, a))
 		began := time.Now()
@@ -113,7 +113,7 @@ func TestASessionOfAnUnreachableOwnerIsFreeWhenItsLeaseIsOver(t *testing.T) {
 
 func TestWhatNoOperatorCanMeanIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a := c.Node("a", 1)
 		require.ErrorIs(t, a.CloseSession(t.Context(), 0, "x"), consensus.ErrInvalid)
 		require.ErrorIs(t, a.CloseSession(t.Context(), 1, strings.Repeat("x", 257)), consensus.ErrInvalid)

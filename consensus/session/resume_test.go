@@ -24,7 +24,7 @@ type owned struct {
 	l *election.Leadership
 }
 
-func own(t *testing.T, k *session.Member, s *session.Session) owned {
+func own(t *testing.T, k *Member, s *session.Session) owned {
 	h, err := lock.New(k.Keeper, "m").Lock(t.Context(), lock.WithSession(s))
 	require.NoError(t, err)
 	l, err := election.New(k.Keeper, "e").Campaign(t.Context(), nil, election.WithSession(s))
@@ -32,7 +32,7 @@ func own(t *testing.T, k *session.Member, s *session.Session) owned {
 	return owned{s, h, l}
 }
 
-func open(t *testing.T, k *session.Member, opts ...session.Option) *session.Session {
+func open(t *testing.T, k *Member, opts ...session.Option) *session.Session {
 	s, err := k.Session(t.Context(), ttl, opts...)
 	require.NoError(t, err)
 	return s
@@ -40,7 +40,7 @@ func open(t *testing.T, k *session.Member, opts ...session.Option) *session.Sess
 
 func TestARestartThatWasPlannedKeepsLocksAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		before := c.Node("a", 1)
 		was := own(t, before, open(t, before))
 		require.NoError(t, was.s.Suspend(t.Context()))
@@ -71,7 +71,7 @@ func TestARestartThatWasPlannedKeepsLocksAtOnce(t *testing.T) {
 
 func TestWhatRunsUnderASuspendedSessionIsWaitedForAndKeepsItsLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		s := open(t, a)
 		done := make(chan error, 1)
@@ -106,7 +106,7 @@ func TestWhatRunsUnderASuspendedSessionIsWaitedForAndKeepsItsLock(t *testing.T) 
 
 func TestAProcessThatIsReplacedElsewhereStopsFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		was := own(t, a, open(t, a))
 		time.Sleep(time.Second)
@@ -132,7 +132,7 @@ func TestAProcessThatIsReplacedElsewhereStopsFirst(t *testing.T) {
 
 func TestACrashedProcessIsResumedAtOnceOnItsDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a := c.Node("a", 1)
 		was, private := own(t, a, open(t, a)), lock.WithTTL(ttl)
 		other, err := lock.New(a.Keeper, "private").Lock(t.Context(), private)
@@ -156,7 +156,7 @@ func TestACrashedProcessIsResumedAtOnceOnItsDirectory(t *testing.T) {
 
 func TestResumeThatIsGivenUpDoesNotHoldUpTheNextOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		was := own(t, a, open(t, a))
 		a.Cut(true)
@@ -180,7 +180,7 @@ func TestResumeThatIsGivenUpDoesNotHoldUpTheNextOne(t *testing.T) {
 
 func TestWhatWasUnlockedBeforeASuspendIsNotKeptForTheNextProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		was := own(t, a, open(t, a))
 		other, err := lock.New(a.Keeper, "other").Lock(t.Context(), lock.WithSession(was.s))
@@ -208,7 +208,7 @@ func TestWhatWasUnlockedBeforeASuspendIsNotKeptForTheNextProcess(t *testing.T) {
 
 func TestALostSessionIsResumedOnlyWhenItsFunctionsHaveReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a := c.Node("a", 1)
 		s := open(t, a)
 		require.NoError(t, s.Suspend(t.Context()))
@@ -245,7 +245,7 @@ func TestALostSessionIsResumedOnlyWhenItsFunctionsHaveReturned(t *testing.T) {
 
 func TestNobodyResumesWithoutTheSecretAndIsToldWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		s := open(t, a)
 		ended := open(t, a)
@@ -281,7 +281,7 @@ func second(_ *session.Session, err error) error { return err }
 
 func TestASecretIsShownByNothingButSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a := c.Node("a", 1)
 		s := open(t, a)
 		require.NoError(t, s.Suspend(t.Context()))

@@ -1,4 +1,4 @@
-package session
+package session_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
@@ -21,47 +22,9 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const ttl = 10 * time.Second
 
-func TestTheDefaultSessionIsOpenedAnewAfterASuspend(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		k := newFake().keeper(t, "a", ttl)
-		s, err := k.Default(t.Context())
-		require.NoError(t, err)
-		again, err := k.Default(t.Context())
-		require.NoError(t, err)
-		require.Same(t, s, again)
-		synctest.Wait()
-		k.base = k.base.Add(-time.Hour) // what the clock shows after an hour of suspend; no timer has run
-		next, err := k.Default(t.Context())
-		require.NoError(t, err)
-		require.NotEqual(t, s.ID(), next.ID())
-		require.True(t, next.Valid())
-		require.False(t, s.Valid())
-		require.ErrorIs(t, context.Cause(s.Context()), consensus.ErrSessionExpired)
-	})
-}
-
-func TestASessionWhoseOpeningTookLongIsRenewedBeforeItIsUsed(t *testing.T) {
-	for _, late := range []time.Duration{7 * time.Second, 9 * time.Second, time.Minute} { // in time, past belief, past the cluster's end
-		synctest.Test(t, func(t *testing.T) {
-			f := newFake()
-			first := true
-			f.after = func(ctx context.Context, cmd command.Cmd) error {
-				if cmd.Op == command.OpOpenSession && first {
-					first = false
-					time.Sleep(late)
-				}
-				return nil
-			}
-			k := f.keeper(t, "a", ttl)
-			s, err := k.Default(t.Context())
-			require.NoError(t, err)
-			require.True(t, s.Valid(), "after %v", late)
-			require.True(t, f.open(s), "after %v", late)
-			require.Greater(t, time.Until(s.Deadline()), s.life()-time.Second)
-			time.Sleep(time.Minute)
-			require.True(t, s.Valid())
-		})
-	}
+// interval is the time between two renewals.
+func interval(s *session.Session) time.Duration {
+	return time.Duration(command.Interval(uint64(s.TTL())))
 }
 
 func TestNothingWasSentForWhomNoSessionCouldBeOpened(t *testing.T) {
@@ -110,7 +73,7 @@ func TestARenewalWithoutAnAnswerHoldsUpNoOtherSession(t *testing.T) {
 		f.set(func() {
 			f.before = func(ctx context.Context, cmd command.Cmd) error {
 				var a command.KeepAlive
-				if cmd.Op == command.OpKeepAlive && command.Decode(cmd.Body, &a) == nil && a.Sessions[0] == long.id {
+				if cmd.Op == command.OpKeepAlive && command.Decode(cmd.Body, &a) == nil && a.Sessions[0] == command.SessionID(long.ID()) {
 					<-ctx.Done()
 					return consensus.NewUnknownError(nil, nil)
 				}
@@ -137,37 +100,6 @@ func TestARefusedRenewalIsRepeatedAtIntervals(t *testing.T) {
 	})
 }
 
-func TestLostGrantsAreFoundWhateverCameBefore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFake()
-		a, err := f.keeper(t, "a", ttl).Default(t.Context())
-		require.NoError(t, err)
-		b, err := f.keeper(t, "b", ttl).Default(t.Context())
-		require.NoError(t, err)
-		var held []command.Event
-		f.set(func() {
-			f.notice = func(e command.Event) bool {
-				if e.Kind == command.EventGranted {
-					held = append(held, e)
-				}
-				return e.Kind != command.EventGranted
-			}
-		})
-		var token command.Token
-		for range 3 {
-			first, _ := line(t, a)
-			token++
-			second, granted := line(t, b)
-			release(t, a, first, token)
-			began := time.Now()
-			token = (<-granted).Token
-			require.LessOrEqual(t, time.Since(began), 2*time.Second+b.interval(), "by the next renewal")
-			b.event(held[len(held)-1]) // the notice comes late: it must not count for the next one
-			release(t, b, second, token)
-		}
-	})
-}
-
 func TestALostGrantIsFoundBehindHundredsWhoStillWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -175,7 +107,7 @@ func TestALostGrantIsFoundBehindHundredsWhoStillWait(t *testing.T) {
 		require.NoError(t, err)
 		b, err := f.keeper(t, "b", ttl).Default(t.Context())
 		require.NoError(t, err)
-		for _, s := range append([]*Session{a}, slices.Repeat([]*Session{b}, 300)...) {
+		for _, s := range append([]*session.Session{a}, slices.Repeat([]*session.Session{b}, 300)...) {
 			seq := s.Sequence()
 			s.Await(seq, command.SpaceLock, "busy")
 			_, err := s.DoAt(t.Context(), seq, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "busy"})
@@ -188,7 +120,7 @@ func TestALostGrantIsFoundBehindHundredsWhoStillWait(t *testing.T) {
 		release(t, a, first, 1)
 		select {
 		case <-granted:
-		case <-time.After(2 * b.interval()):
+		case <-time.After(2 * interval(b)):
 			t.Error("it holds and does not know")
 		}
 	})
@@ -209,7 +141,7 @@ func TestWhoMissedItsGrantAndItsEndDoesNotWaitForEver(t *testing.T) {
 		require.NoError(t, err)
 		began := time.Now()
 		require.Equal(t, command.EventRevoked, (<-granted).Kind)
-		require.LessOrEqual(t, time.Since(began), b.interval()+time.Millisecond)
+		require.LessOrEqual(t, time.Since(began), interval(b)+time.Millisecond)
 		var h holder
 		b.Hold(second, &h)
 		require.True(t, h.wanted.Ending, "also if it had heard of the grant a moment before")
@@ -251,38 +183,6 @@ func TestLeavingOutOfTimeLeavesWhatRunsToExpire(t *testing.T) {
 	})
 }
 
-func TestWhatIsInsistedOnIsRepeatedUntilItIsDone(t *testing.T) {
-	testsize.Large(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		k := newFake().keeper(t, "a", ttl)
-		s, err := k.Default(t.Context())
-		require.NoError(t, err)
-		times := 0
-		s.Insist(func(context.Context) error {
-			if times++; times < 5 {
-				return consensus.ErrOverloaded
-			}
-			return nil
-		})
-		time.Sleep(ttl)
-		synctest.Wait()
-		require.Equal(t, 5, times)
-		block := make(chan struct{})
-		for range maxInsisted + maxUndoers + 1 {
-			s.Insist(func(ctx context.Context) error {
-				select {
-				case <-ctx.Done():
-				case <-block:
-				}
-				return nil
-			})
-		}
-		require.False(t, s.Valid(), "beyond the bound the session ends, so that nothing hangs on it for ever")
-		close(block)
-	})
-}
-
 func TestContextsHaveEndedWhenTheKeeperIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newFake().keeper(t, "a", ttl)
@@ -310,7 +210,7 @@ func TestTheSessionsOfANodeShareTheirRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		k := f.keeper(t, "a", ttl)
-		var all []*Session
+		var all []*session.Session
 		for range 1000 {
 			s, err := k.Session(t.Context(), ttl)
 			require.NoError(t, err)
@@ -320,7 +220,7 @@ func TestTheSessionsOfANodeShareTheirRenewals(t *testing.T) {
 		time.Sleep(ttl)
 		before := f.count(command.OpKeepAlive)
 		time.Sleep(10 * ttl)
-		rounds := int(10 * ttl / all[0].interval())
+		rounds := int(10 * ttl / interval(all[0]))
 		require.LessOrEqual(t, f.count(command.OpKeepAlive)-before, 4*rounds, "there are four ticks in an interval")
 		for _, s := range all {
 			require.True(t, s.Valid())
@@ -340,16 +240,16 @@ func TestATTLThatIsMeantToLastForEverIsRefused(t *testing.T) {
 			return nil
 		}
 		k := f.keeper(t, "a", ttl)
-		for _, forever := range []time.Duration{100 * 365 * 24 * time.Hour, math.MaxInt64, MaxTTL + 1} {
+		for _, forever := range []time.Duration{100 * 365 * 24 * time.Hour, math.MaxInt64, session.MaxTTL + 1} {
 			_, err := k.Open(t.Context(), forever)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 			_, err = k.Session(t.Context(), forever)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
-		s, err := k.Open(t.Context(), MaxTTL)
+		s, err := k.Open(t.Context(), session.MaxTTL)
 		require.NoError(t, err)
 		time.Sleep(time.Minute)
 		require.True(t, s.Valid() && f.open(s))
-		require.Greater(t, time.Until(s.Deadline()), MaxTTL/2)
+		require.Greater(t, time.Until(s.Deadline()), session.MaxTTL/2)
 	})
 }

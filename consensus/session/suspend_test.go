@@ -1,3 +1,5 @@
+//go:build whitebox
+
 package session_test
 
 import (
@@ -15,8 +17,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
-
-const ttl = 10 * time.Second
 
 // held is all that a node can believe in.
 type held struct {
@@ -44,7 +44,7 @@ func (a held) contexts() []context.Context {
 // contexts with a loop that sleeps until the next renewal is due.
 func TestWhoWakesUpFromASuspendDoesNotBelieve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := session.NewSleeper(t, ttl)
+		k := session.NewSleeper(t, newFake(), ttl)
 		a := take(t, k)
 		k.Suspend(time.Hour)
 		require.False(t, a.h.Valid(), "before anything else has run")
@@ -58,7 +58,7 @@ func TestWhoWakesUpFromASuspendDoesNotBelieve(t *testing.T) {
 // A release that took the hold for valid would wait for a quorum, without limit on a node that is cut off.
 func TestAReleaseAfterTheDeadlineFindsTheHoldLostBeforeAnyTimerDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := session.NewSleeper(t, ttl)
+		k := session.NewSleeper(t, newFake(), ttl)
 		a := take(t, k)
 		synctest.Wait()
 		k.Suspend(time.Hour)
@@ -69,7 +69,7 @@ func TestAReleaseAfterTheDeadlineFindsTheHoldLostBeforeAnyTimerDoes(t *testing.T
 
 func TestContextsEndAtWakeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := session.NewSleeper(t, ttl)
+		k := session.NewSleeper(t, newFake(), ttl)
 		a := take(t, k)
 		synctest.Wait()
 		k.Suspend(time.Hour)
@@ -85,7 +85,7 @@ func TestContextsEndAtWakeUp(t *testing.T) {
 
 func TestAShortSuspendIsOnlyTimeThatPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := session.NewSleeper(t, ttl)
+		k := session.NewSleeper(t, newFake(), ttl)
 		a := take(t, k)
 		for range 20 {
 			k.Suspend(4 * time.Second)
@@ -99,7 +99,7 @@ func TestLK21_LocksUsedOnceLeaveNothingAtTheirClient(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		k := session.NewSleeper(t, ttl)
+		k := session.NewSleeper(t, newFake(), ttl)
 		for i := range 10_000 {
 			h, err := lock.New(k.Keeper, fmt.Sprint("job", i)).Lock(t.Context())
 			require.NoError(t, err)
@@ -115,7 +115,7 @@ func TestLK21_LocksUsedOnceLeaveNothingAtTheirClient(t *testing.T) {
 // Its Lock has failed, so that the next process has no reason to ask for it.
 func TestWhatWasAskedForDuringASuspendIsLeftToNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := session.NewScene(t)
+		c := NewScene(t)
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		s := open(t, a)
 		a.Delay(time.Second)

@@ -62,7 +62,7 @@ var floorSuite = &suite{
 }
 
 var millionKeysSuite = &suite{
-	dir: "internal/test/scale", args: "-test.benchtime=1x -size=1000000",
+	dir: "internal/test/external/scale", args: "-test.benchtime=1x -size=1000000",
 	figures: []figure{
 		{"heap per voter", ours, "ManyKeys", "MiB/voter", "MiB"},
 		{"restart of one", ours, "ManyKeys", "ready-s", "s"},
@@ -72,7 +72,7 @@ var millionKeysSuite = &suite{
 }
 
 var purgeSuite = &suite{
-	dir: "internal/test/scale", args: "-test.benchtime=1x",
+	dir: "internal/test/external/scale", args: "-test.benchtime=1x",
 	figures: []figure{
 		{"shrinks when idle after", ours, "Shrink/idle", "shrink-s", "s"},
 		{"to", ours, "Shrink/idle", "shrunk-MiB", "MiB"},

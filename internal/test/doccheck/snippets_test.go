@@ -89,7 +89,7 @@ func build(t *testing.T, m *module) (binary string, exports map[string]string) {
 		var stderr bytes.Buffer
 		cmd := exec.CommandContext(t.Context(), "go", args...)
 		cmd.Dir, cmd.Stderr = dir, &stderr
-		cmd.Env = append(cmd.Environ(), "GOPROXY=off", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
+		cmd.Env = append(cmd.Environ(), "GOPROXY=off", "GOWORK=off", "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=readonly -buildvcs=false")
 		out, err := cmd.Output()
 		require.NoError(t, err, "go %s:\n%s", args[0], &stderr)
 		return string(out)

@@ -21,19 +21,21 @@ import (
 
 const secret = "the secret of the memory tests"
 
-// cluster is three pods with a backup store, and a light client in the test's process.
+// cluster is some pods that all vote, and a light client in the test's process.
 type cluster struct {
-	t     *testing.T
+	t     testing.TB
 	ctx   context.Context // of all calls; an unexpected kill ends it
 	abort context.CancelFunc
 
-	sizes         sizes
-	durable       bool     // the pods have directories
-	env           []string // further variables of the pods
-	folder, store string
-	addrs         []string
-	pods          []*pod
-	client        *node.Node
+	sizes   sizes
+	durable bool     // the pods have directories
+	capped  bool     // the kernel enforces the size of the container too
+	env     []string // further variables of the pods
+	folder  string
+	store   string // of backups; empty for none
+	addrs   []string
+	pods    []*pod
+	client  *node.Node
 
 	watchdogs   sync.WaitGroup
 	expectKills atomic.Bool
@@ -42,25 +44,39 @@ type cluster struct {
 	peak        int64 // the most MiB that logPeaks has seen
 }
 
-func startCluster(t *testing.T, s sizes, durable bool, env ...string) *cluster {
-	c := &cluster{t: t, env: env, sizes: s, durable: durable, folder: t.TempDir(), store: t.TempDir(), addrs: proc.FreeAddrs(t, 3), began: time.Now()}
+// startCluster starts three pods with a backup store.
+func startCluster(t testing.TB, s sizes, durable bool, env ...string) *cluster {
+	c := newCluster(t, 3)
+	c.sizes, c.durable, c.env, c.store = s, durable, env, t.TempDir()
+	c.start()
+	return c
+}
+
+func newCluster(t testing.TB, pods int) *cluster {
+	c := &cluster{t: t, folder: t.TempDir(), addrs: proc.FreeAddrs(t, pods), began: time.Now()}
 	c.ctx, c.abort = context.WithTimeout(t.Context(), 3*proc.Patience)
 	t.Cleanup(c.abort)
 	t.Cleanup(c.watchdogs.Wait)
 	for i, addr := range c.addrs {
 		c.pods = append(c.pods, &pod{c: c, name: fmt.Sprint("pod-", i), addr: addr, dir: t.TempDir()})
 	}
-	c.start()
 	return c
 }
 
-// start starts all pods and a new client, and waits until they are ready.
+// start starts the pods that are not running and a new client, and waits until all are ready.
 func (c *cluster) start() {
 	for _, p := range c.pods {
-		p.start()
+		if p.Process == nil || p.Exited() {
+			p.start()
+		}
 	}
 	c.awaitHealthy()
-	client, err := node.Start(c.ctx, node.Config{ClientOnly: true, Listen: "127.0.0.1:0", Join: c.addrs, Secret: secret, Logger: slog.New(slog.DiscardHandler)})
+
+	cfg := node.Config{ClientOnly: true, Listen: "127.0.0.1:0", Join: c.addrs, Secret: secret, Logger: slog.New(slog.DiscardHandler)}
+	if c.capped {
+		cfg.SessionTTL = time.Minute // on a busy machine, renewals wait behind the large values of many callers
+	}
+	client, err := node.Start(c.ctx, cfg)
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() { _ = client.Close() }) // the test may have closed it
 	require.NoError(c.t, client.Ready(c.ctx))
@@ -68,9 +84,12 @@ func (c *cluster) start() {
 }
 
 // crash closes the client and kills all pods.
-func (c *cluster) crash() {
+func (c *cluster) crash() { c.kill(c.pods...) }
+
+// kill closes the client and kills some pods.
+func (c *cluster) kill(pods ...*pod) {
 	require.NoError(c.t, c.client.Close())
-	for _, p := range c.pods {
+	for _, p := range pods {
 		p.Kill()
 	}
 }
@@ -86,14 +105,14 @@ func (c *cluster) await(what string, done func() bool) {
 // awaitHealthy waits until all pods are ready and vote, and returns the leader.
 func (c *cluster) awaitHealthy() (leader *pod) {
 	c.t.Helper()
-	c.await("three ready voters", func() bool {
+	c.await("ready voters", func() bool {
 		leader = nil
 		for _, p := range c.pods {
 			require.False(c.t, p.Exited(), "%s has exited", p.name)
 			if _, err := p.get("/readyz"); err != nil {
 				return false
 			}
-			if s := p.report().Raft; s.Leader == p.name && s.Tolerates == 1 {
+			if s := p.report().Raft; s.Leader == p.name && s.Tolerates == len(c.pods)/2 {
 				leader = p
 			}
 		}
@@ -110,14 +129,18 @@ func (c *cluster) awaitBackups(what string, ok func(node.BackupStatus) bool) {
 	})
 }
 
-// logPeaks logs the highest resident memory of each process since it started.
-func (c *cluster) logPeaks(phase string) {
-	c.t.Helper()
-	var peaks []int64
+// peaks returns the highest resident memory of each process since it started, in MiB.
+func (c *cluster) peaks() (peaks []int64) {
 	for _, p := range c.pods {
 		peaks = append(peaks, p.peak.Load())
 	}
 	require.Positive(c.t, slices.Min(peaks), "the watchdog cannot read /proc")
+	return peaks
+}
+
+func (c *cluster) logPeaks(phase string) {
+	c.t.Helper()
+	peaks := c.peaks()
 	c.peak = max(c.peak, slices.Max(peaks))
 	c.t.Logf("%3.0f s, %s: %v MiB", time.Since(c.began).Seconds(), phase, peaks)
 }

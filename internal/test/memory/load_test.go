@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/stretchr/testify/require"
 
@@ -114,4 +116,27 @@ func drainKeys(c *cluster) map[identity]bool {
 	_, err := c.client.KV("").DeletePrefix(c.ctx, keyPrefix)
 	require.NoError(c.t, err)
 	return found
+}
+
+// numberedKey has 16 bytes. Consecutive numbers give names that are far apart.
+func numberedKey(i int) string { return fmt.Sprintf("key/%012x", uint32(i)*2654435761) }
+
+// concurrently calls fn for 0 to n-1 from several goroutines, and stops at the first error.
+func concurrently(n, callers int, fn func(i int) error) error {
+	failed, fail := context.WithCancelCause(context.Background())
+	defer fail(nil)
+
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	for range callers {
+		wg.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && failed.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := fn(i); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return context.Cause(failed)
 }

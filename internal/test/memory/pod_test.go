@@ -36,17 +36,26 @@ func (p *pod) start() {
 	self, err := os.Executable()
 	require.NoError(c.t, err)
 	cmd := exec.Command(self)
+	if c.capped {
+		// RLIMIT_DATA counts every writable private mapping, resident or not, so it is stricter than a cgroup.
+		// That includes the whole stack of each thread in a build with cgo, so the stacks are made smaller.
+		cmd = exec.Command("sh", "-c", fmt.Sprintf(`ulimit -s 512 && ulimit -d %d && exec "$0"`, c.sizes.container<<10), self)
+	}
+
 	cmd.Env = append(c.sizes.env(), folderVariable+"="+c.folder,
 		"CLATTER_NAME="+p.name, "CLATTER_LISTEN="+p.addr, "CLATTER_JOIN="+strings.Join(c.addrs, ","),
-		"CLATTER_EXPECT=3", "CLATTER_SECRET="+secret,
+		fmt.Sprint("CLATTER_EXPECT=", len(c.pods)), "CLATTER_SECRET="+secret)
+	if c.store != "" {
 		// Backups are more frequent than by default, so that they coincide with the other work.
-		"CLATTER_BACKUP_DIR="+c.store, "CLATTER_BACKUP_INTERVAL=10s", "CLATTER_BACKUP_KEEP_LAST=2")
+		cmd.Env = append(cmd.Env, "CLATTER_BACKUP_DIR="+c.store, "CLATTER_BACKUP_INTERVAL=10s", "CLATTER_BACKUP_KEEP_LAST=2")
+	}
 	cmd.Env = append(cmd.Env, c.env...)
 	if c.durable {
 		cmd.Env = append(cmd.Env, "CLATTER_DIR="+p.dir)
 	} else {
 		cmd.Env = append(cmd.Env, "CLATTER_JOIN_COMPLETE=true")
 	}
+
 	process, limit := proc.Start(c.t, cmd), int64(c.sizes.container)
 	p.Process = process
 	c.watchdogs.Go(func() { p.watch(process, limit) })
@@ -62,7 +71,7 @@ func (p *pod) watch(process *proc.Process, limitMiB int64) {
 			continue // the process is exiting
 		}
 		p.peak.Store(kiB >> 10)
-		if kiB <= limitMiB<<10 {
+		if limitMiB == 0 || kiB <= limitMiB<<10 {
 			continue
 		}
 		p.kills.Add(1)
@@ -71,6 +80,10 @@ func (p *pod) watch(process *proc.Process, limitMiB int64) {
 			p.c.abort()
 		}
 		process.Kill()
+	}
+
+	if p.c.capped {
+		p.c.abort() // the process has run out of memory, or the test is over
 	}
 }
 

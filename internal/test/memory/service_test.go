@@ -13,6 +13,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"log"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -32,6 +33,7 @@ const (
 	workedQueue = "jobs"
 
 	exportVariable = "MEMORY_TEST_EXPORTS" // if it is set, the service also handles exportQueue
+	debugVariable  = "MEMORY_TEST_DEBUG"   // if it is set, the service logs at all levels
 )
 
 // identity is the SHA-256 of a random payload, so it also shows that the payload is intact.
@@ -41,6 +43,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv(folderVariable) == "" {
 		m.Run()
 		return
+	}
+
+	if os.Getenv(debugVariable) != "" {
+		slog.SetLogLoggerLevel(slog.LevelDebug)
 	}
 	cfg, err := node.ConfigFromEnv()
 	if err == nil {

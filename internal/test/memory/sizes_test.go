@@ -19,8 +19,14 @@ const (
 	deployment  = "examples/fleet/deployment.yaml"
 )
 
-// sizes are in MiB. A variable whose size is 0 is not set.
+// sizes are in MiB. A size of 0 sets no limit.
 type sizes struct{ container, goMemLimit, memoryBytes int }
+
+// sizesFor returns the smallest sizes that the sizing rule allows a node with a directory.
+func sizesFor(memoryBytes int) sizes {
+	goMemLimit := memoryBytes*3/2 + 128
+	return sizes{container: goMemLimit*5/4 + 64, goMemLimit: goMemLimit, memoryBytes: memoryBytes}
+}
 
 func (s sizes) env() (env []string) {
 	if s.goMemLimit > 0 {
@@ -33,7 +39,7 @@ func (s sizes) env() (env []string) {
 }
 
 // source returns a file of the repository.
-func source(t *testing.T, path string) string {
+func source(t testing.TB, path string) string {
 	text, err := os.ReadFile(filepath.Join("../../..", path))
 	require.NoError(t, err)
 	return string(text)
@@ -65,7 +71,7 @@ func sizesOf(t *testing.T, manifest string) sizes {
 func TestTheExamplesFollowTheSizingRule(t *testing.T) {
 	for manifest, extraCopies := range map[string]int{statefulSet: 0, deployment: 2} {
 		s := sizesOf(t, manifest)
-		require.GreaterOrEqual(t, s.goMemLimit, s.memoryBytes*3/2+128+extraCopies*s.memoryBytes, manifest)
+		require.GreaterOrEqual(t, s.goMemLimit, sizesFor(s.memoryBytes).goMemLimit+extraCopies*s.memoryBytes, manifest)
 		require.GreaterOrEqual(t, s.container, s.goMemLimit*5/4+64, manifest)
 	}
 	for _, manifest := range []string{"examples/fleet/compose.yaml", "examples/fleet/fleet.service"} {

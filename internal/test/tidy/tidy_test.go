@@ -213,8 +213,8 @@ var realTime = map[string]string{
 	"internal/test/memory/service_test.go": "the service, which is a real process, polls for the file that starts its workers",
 
 	"internal/test/bench/services/verdict_test.go": "a benchmark lets another program's watchers reconnect; it has no test",
-	"internal/test/scale/cleanup_test.go":          "benchmarks of real nodes wait for expiry; it has no test",
-	"internal/test/scale/shrink_test.go":           "a benchmark of real nodes waits for directories to shrink; it has no test",
+	"internal/test/external/scale/cleanup_test.go": "benchmarks of real nodes wait for expiry; it has no test",
+	"internal/test/external/scale/shrink_test.go":  "a benchmark of real nodes waits for directories to shrink; it has no test",
 
 	"consensus/bft/replica/internal/engine/cluster_test.go":  "replicas on real sockets are polled until a condition holds",
 	"consensus/bft/replica/internal/engine/workload_test.go": "a lock on real replicas is held for a moment, so that an overlap would show",
@@ -237,7 +237,7 @@ func startsProcesses(path string) bool {
 }
 
 func TestTestsDoNotSleepOnRealTime(t *testing.T) {
-	files, set := treeWithSQLiteTests(t)
+	files, set := treeWithRigs(t)
 	for _, f := range files {
 		if !f.test || usesFakeTime(f) || slices.ContainsFunc(f.imports(), startsProcesses) || realTime[f.path] != "" {
 			continue
@@ -255,7 +255,7 @@ func TestTestsDoNotSleepOnRealTime(t *testing.T) {
 
 func TestNothingIsLeftForLater(t *testing.T) {
 	testsize.Medium(t)
-	files, set := treeWithSQLiteTests(t)
+	files, set := treeWithRigs(t)
 	words := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X", "not impl" + "emented"}
 	for _, f := range files {
 		for _, group := range f.text.Comments {

@@ -41,11 +41,11 @@ func tree(t *testing.T) ([]*source, *token.FileSet) {
 	return files, positions
 }
 
-// treeWithSQLiteTests adds the tests that are in another module only because they need SQLite.
-func treeWithSQLiteTests(t *testing.T) ([]*source, *token.FileSet) {
+// treeWithRigs adds the tests that are in another module only because they take long to compile.
+func treeWithRigs(t *testing.T) ([]*source, *token.FileSet) {
 	t.Helper()
 	files, _ := tree(t)
-	for _, dir := range []string{"matrix", "databases/sqlite"} {
+	for _, dir := range []string{"matrix", "databases/sqlite", "costtest", "fleettest", "modeltest", "scale", "soak"} {
 		more, err := parse("internal/test/external/" + dir)
 		require.NoError(t, err)
 		files = slices.Concat(files, more)

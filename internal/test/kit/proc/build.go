@@ -10,8 +10,8 @@ import (
 )
 
 // Build compiles a main package into dir, and returns the path of the program. pkg is its directory
-// in the repository, such as "examples/fleet". It is built in the main module, also for a test in a
-// nested one, whose go.sum may lack its dependencies.
+// in the repository, such as "examples/fleet". It is built in its own module, also for a test in
+// another one, whose go.sum may lack its dependencies.
 func Build(dir, pkg string) (string, error) {
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/clatter-go/clatter").Output()
 	if err != nil {
@@ -25,8 +25,8 @@ func Build(dir, pkg string) (string, error) {
 		program += ".exe"
 	}
 	// Linking is faster without debug information, which stack traces do not need.
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./"+pkg)
-	cmd.Dir = strings.TrimSpace(string(root))
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, ".")
+	cmd.Dir = filepath.Join(strings.TrimSpace(string(root)), pkg)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", pkg, err, out)
 	}

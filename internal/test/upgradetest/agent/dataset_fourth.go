@@ -1,4 +1,4 @@
-//go:build !release1 && !release2 && !release3
+//go:build upgrade && !release1 && !release2 && !release3
 
 package main
 

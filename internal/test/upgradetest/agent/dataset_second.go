@@ -1,4 +1,4 @@
-//go:build !release1
+//go:build upgrade && !release1
 
 package main
 

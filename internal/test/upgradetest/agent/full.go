@@ -1,4 +1,4 @@
-//go:build !release1 && !release2
+//go:build upgrade && !release1 && !release2
 
 package main
 

@@ -1,3 +1,5 @@
+//go:build upgrade
+
 // Command agent is one node of the upgrade tests. It is built against the checkout, and against each
 // release with a tag such as "release1". It runs the commands on its standard input, and
 // leaves the cluster when that ends.

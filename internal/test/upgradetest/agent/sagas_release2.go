@@ -1,4 +1,4 @@
-//go:build release2
+//go:build upgrade && release2
 
 package main
 
