@@ -96,9 +96,10 @@ func testCap(t *testing.T, c *cluster, load capLoad, callers int) {
 	defer worker.Wait()
 	defer stop()
 	worker.Go(func() {
+		defer stop()
 		_ = q.Handle(working, func(context.Context, *workqueue.Task[[]byte]) error { return nil }, workqueue.Workers{})
 	})
-	_, err = q.Wait(ctx, first)
+	_, err = q.Wait(working, first)
 	require.NoError(t, err)
 
 	_, err = client.KV("").Txn(ctx, func(tx *kv.Tx) error {

@@ -21,7 +21,7 @@ import (
 
 const secret = "the secret of the memory tests"
 
-// cluster is some pods that all vote, and a light client in the test's process.
+// cluster is some pods that all vote, and a client in the test's process.
 type cluster struct {
 	t     testing.TB
 	ctx   context.Context // of all calls; an unexpected kill ends it
@@ -74,7 +74,8 @@ func (c *cluster) start() {
 
 	cfg := node.Config{ClientOnly: true, Listen: "127.0.0.1:0", Join: c.addrs, Secret: secret, Logger: slog.New(slog.DiscardHandler)}
 	if c.capped {
-		cfg.SessionTTL = time.Minute // on a busy machine, renewals wait behind the large values of many callers
+		cfg.ClientOnly, cfg.NonVoter = false, true // it also handles tasks
+		cfg.SessionTTL = time.Minute               // on a busy machine, renewals wait behind the large values of many callers
 	}
 	client, err := node.Start(c.ctx, cfg)
 	require.NoError(c.t, err)
