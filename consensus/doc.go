@@ -20,5 +20,5 @@
 // fields and methods of the error types. The deprecated names are wiring for package node and the
 // primitives, and keep working. The [protocol] states the guarantees and what they assume.
 //
-// [protocol]: https://github.com/clatter-go/clatter/blob/main/docs/protocol.md
+// [protocol]: https://github.com/clatter-go/clatter/blob/main/docs/design/protocol.md
 package consensus

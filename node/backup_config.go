@@ -15,7 +15,7 @@ import (
 
 // BackupConfig sets up automatic backups. Give every node that can vote the same one. See [Backups].
 //
-// [Backups]: https://github.com/clatter-go/clatter/blob/main/docs/backups.md
+// [Backups]: https://github.com/clatter-go/clatter/blob/main/docs/operate/backups.md
 type BackupConfig struct {
 	// Store receives a backup at every Interval and when the last voter leaves. A new cluster restores
 	// the newest one before it serves a call, and waits while it cannot. Its tokens, epochs and IDs
@@ -24,7 +24,7 @@ type BackupConfig struct {
 	// The running cluster also keeps a claim there. Unless it has saved a final backup, its successor waits
 	// until that claim has not changed for 5 s plus the longest lease, and at least 15 s. A cluster without
 	// data directories that finds a successor's claim closes with [ErrSuperseded]. See
-	// https://github.com/clatter-go/clatter/blob/main/docs/forming.md.
+	// https://github.com/clatter-go/clatter/blob/main/docs/operate/without-disks.md.
 	// Default nil: no backups.
 	Store backup.Store
 

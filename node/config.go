@@ -73,7 +73,7 @@ type Config struct {
 	// address among them is no peer. An element may be empty, or hold several seeds separated by
 	// commas or white space. A seed without a usable address is logged once and named in the error
 	// of [Node.Ready]. A bootstrap waits for the seeds, and nodes without a Dir wait 1.1 times SessionTTL
-	// even for a minority that stays silent, so remove unused ones; see docs/forming.md. Default: none.
+	// even for a minority that stays silent, so remove unused ones; see docs/runbooks/forming.md. Default: none.
 	Join []string
 
 	// Discover finds seeds beside Join. Default: none.
@@ -90,7 +90,7 @@ type Config struct {
 	// number also forms one cluster, once every seed answers. If all have a Dir, a majority of Expect is
 	// enough after 5 s without a change, provided that it covers the first voters. With 0, the node only
 	// joins a cluster that others bootstrap. A node with a cluster in Dir never bootstraps.
-	// See docs/forming.md. Default 1 when Join and Discover are empty, else 0.
+	// See docs/design/forming.md. Default 1 when Join and Discover are empty, else 0.
 	Expect int
 
 	// FoundAlone allows a bootstrap that could create a second cluster: with Expect 1 beside other seeds,
@@ -135,7 +135,7 @@ type Config struct {
 	//
 	// A worker's configuration works: Dir, Listen, Advertise, Expect and Backups are ignored, and Name,
 	// by default "client", gets a dash and a random suffix. With TLS the certificate gives the name, so
-	// each running client needs its own. Upgrade clients before members; see docs/submitting.md.
+	// each running client needs its own. Upgrade clients before members; see docs/guides/light-clients.md.
 	// Default false.
 	ClientOnly bool
 
@@ -192,7 +192,7 @@ type Config struct {
 	// [consensus.ErrDenied].
 	//
 	// It is a security boundary only with TLS: otherwise every holder of the secret can use any
-	// name. See docs/permissions.md. Default nil: every member may do everything.
+	// name. See docs/operate/permissions.md. Default nil: every member may do everything.
 	Authorize Authorizer
 
 	// Pace is the timing: LAN, Fast or WAN. Default LAN.
@@ -210,7 +210,7 @@ type Config struct {
 	// MemoryBytes is the value of [LimitMemoryBytes] for a cluster that has none, at least 64 MiB. The
 	// node sets it in the background once it votes and the cluster serves calls, which is after any restore
 	// from Backups. A cluster that has another value keeps it, and the log warns; change it with
-	// [Admin.SetLimit]. Nodes that never vote ignore it. Use twice the size of your data, and see docs/limits.md
+	// [Admin.SetLimit]. Nodes that never vote ignore it. Use twice the size of your data, and see docs/operate/memory.md
 	// for the memory that this needs. Default 0, which sets nothing, as does exactly 1 TiB.
 	MemoryBytes int64
 

@@ -21,7 +21,7 @@ import (
 // An empty CLATTER_CLUSTER selects the default name, and is logged too. A node reloads the files of
 // CLATTER_TLS_CA, CLATTER_TLS_CERT and CLATTER_TLS_KEY when they change.
 //
-// [settings]: https://github.com/clatter-go/clatter/blob/main/docs/settings.md
+// [settings]: https://github.com/clatter-go/clatter/blob/main/docs/reference/settings.md
 func ConfigFromEnv() (Config, error) {
 	cfg := Config{Listen: configtable.Lookup("listen").Default}
 	in, faults := configtable.Read(&cfg, nil)

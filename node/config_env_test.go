@@ -18,7 +18,7 @@ func TestTheDefaultsOfTheSettingsAreThoseOfTheZeroConfig(t *testing.T) {
 	require.Equal(t, Config{}.withDefaults(), flags.withDefaults())
 
 	lan, wan := Config{}.withDefaults().SessionTTL, Config{Pace: WAN}.withDefaults().SessionTTL
-	manual, err := os.ReadFile("../docs/settings.md")
+	manual, err := os.ReadFile("../docs/reference/settings.md")
 	require.NoError(t, err)
 	require.Contains(t, string(manual), fmt.Sprintf("`CLATTER_SESSION_TTL` | `%v`; `%v` at WAN pace |", lan, wan))
 }

@@ -22,7 +22,8 @@
 //		return err
 //	})
 //
-// Give each node its own Name, Listen and Dir, and all of them the same Join, Expect and secret. The
+// Give each node its own Name, Listen and Dir, and all of them the same Join, Expect and secret. If
+// the nodes have a Dir, give those that you add later Expect 0, or they can start a second cluster. The
 // zero [Config] is a cluster of one, in memory, and [ConfigFromEnv] reads a Config from CLATTER_
 // variables. To handle signals yourself, call [Start], and [Node.Leave] before the process exits.
 //
@@ -49,5 +50,5 @@
 // out whether it has.
 //
 // The manual begins at docs/README.md in the repository. docs/concepts.md explains the terms,
-// docs/production.md has a complete service, and docs/limits.md lists the limits.
+// docs/production.md has a complete service, and docs/reference/limits.md lists the limits.
 package node

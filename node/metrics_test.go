@@ -64,7 +64,10 @@ func TestAlertsAreOfMetricsThatThereAre(t *testing.T) {
 			series[m.Name+suffix] = m.Type == MetricHistogram
 		}
 	}
-	for _, path := range []string{"alerts.yml", "grafana.json", "../docs/monitoring.md", "../docs/operations.md"} {
+	for _, path := range []string{
+		"alerts.yml", "grafana.json", "../docs/reference/metrics.md", "../docs/operate/security.md",
+		"../docs/runbooks/failed-node.md", "../docs/runbooks/locks.md", "../docs/runbooks/slow-hosts.md",
+	} {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		named := regexp.MustCompile(`clatter_[a-z_]+`).FindAllString(string(text), -1)
@@ -76,16 +79,18 @@ func TestAlertsAreOfMetricsThatThereAre(t *testing.T) {
 }
 
 func TestTheManualListsEveryMetricAndAlert(t *testing.T) {
-	manual, err := os.ReadFile("../docs/monitoring.md")
+	manual, err := os.ReadFile("../docs/reference/metrics.md")
 	require.NoError(t, err)
 	for _, m := range DescribeMetrics() {
 		require.Contains(t, string(manual), "`"+strings.TrimPrefix(m.Name, "clatter_")+"`")
 	}
+	runbooks, err := os.ReadFile("../docs/runbooks/README.md")
+	require.NoError(t, err)
 	rules, err := os.ReadFile("alerts.yml")
 	require.NoError(t, err)
 	alerts := regexp.MustCompile(`alert: Clatter(\w+)`).FindAllStringSubmatch(string(rules), -1)
 	require.NotEmpty(t, alerts)
 	for _, alert := range alerts {
-		require.Contains(t, string(manual), "`"+alert[1]+"`")
+		require.Contains(t, string(runbooks), "`"+alert[1]+"`")
 	}
 }

@@ -77,7 +77,7 @@
 // [Queues and schedules] is the guide to this package. [Queues in detail] has the exact rules for lost
 // workers, hung handlers, batches, pools, dead tasks, groups, fairness, work stealing and schedules.
 //
-// [all limits]: https://github.com/clatter-go/clatter/blob/main/docs/limits.md
-// [Queues and schedules]: https://github.com/clatter-go/clatter/blob/main/docs/queues.md
-// [Queues in detail]: https://github.com/clatter-go/clatter/blob/main/docs/queue-rules.md
+// [all limits]: https://github.com/clatter-go/clatter/blob/main/docs/reference/limits.md
+// [Queues and schedules]: https://github.com/clatter-go/clatter/blob/main/docs/guides/queues.md
+// [Queues in detail]: https://github.com/clatter-go/clatter/blob/main/docs/reference/queues.md
 package workqueue

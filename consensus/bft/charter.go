@@ -36,7 +36,7 @@ type Charter struct {
 	//
 	// The limit is in cluster time, like a session's TTL. That never runs fast. It runs slow while
 	// commits are slow, and stops without a quorum. See
-	// https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md.
+	// https://github.com/clatter-go/clatter/blob/main/docs/guides/byzantine.md.
 	MaxHold time.Duration
 }
 

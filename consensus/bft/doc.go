@@ -22,5 +22,5 @@
 // Nothing is promised with more than f faulty replicas. A replica that an amendment has removed
 // counts toward f for any client or resource that still has the old charter.
 //
-// [Byzantine mode]: https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md
+// [Byzantine mode]: https://github.com/clatter-go/clatter/blob/main/docs/guides/byzantine.md
 package bft

@@ -39,5 +39,5 @@
 //
 // The manual has a [guide] to this package.
 //
-// [guide]: https://github.com/clatter-go/clatter/blob/main/docs/locks.md
+// [guide]: https://github.com/clatter-go/clatter/blob/main/docs/guides/locks.md
 package election

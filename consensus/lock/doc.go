@@ -57,5 +57,5 @@
 // in. Beyond these defaults a request returns [consensus.ErrOverloaded], which names the limit, and has no
 // effect. Unlocking and cancelling are never refused.
 //
-// The repository's docs/locks.md is the guide to this package.
+// The repository's docs/guides/locks.md is the guide to this package.
 package lock

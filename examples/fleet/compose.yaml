@@ -7,9 +7,9 @@ services:
   fleet:
     image: registry.example/fleet
     deploy: {replicas: 3}    # CLATTER_EXPECT or more
-    restart: unless-stopped  # an instance exits if its cluster gives way to another; see docs/forming.md
+    restart: unless-stopped  # an instance exits if its cluster gives way to another; see docs/runbooks/forming.md
     stop_grace_period: 30s   # node.Run takes up to 25 s
-    mem_limit: 1g            # change it together with the last two variables; see docs/limits.md
+    mem_limit: 1g            # change it together with the last two variables; see docs/operate/memory.md
     environment:
       CLATTER_CLUSTER: fleet
       CLATTER_LISTEN: ":7946"

@@ -1,4 +1,4 @@
-# Three replicas without data volumes; see docs/kubernetes.md. Volumes are safer, as docs/forming.md
+# Three replicas without data volumes; see docs/operate/kubernetes.md. Volumes are safer, as docs/operate/without-disks.md
 # explains, and ../kubernetes has them. Make the secret first:
 #
 #   kubectl create secret generic fleet --from-literal=secret=$(openssl rand -hex 32)
@@ -73,7 +73,7 @@ spec:
             # Port 7946 is left out: kubectl refuses to forward a port that is declared only for UDP.
           resources:
             requests: {cpu: 250m, memory: 1Gi}   # any pod may come to hold the whole state, and the log
-            limits: {memory: 1Gi}                # change it together with the last two variables; see docs/limits.md
+            limits: {memory: 1Gi}                # change it together with the last two variables; see docs/operate/memory.md
           startupProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 2, failureThreshold: 30}
           livenessProbe: {httpGet: {path: /livez/replica, port: admin}, timeoutSeconds: 5}
           readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}

@@ -1,4 +1,4 @@
-# Three replicas that form one cluster; see docs/kubernetes.md. Make the secret first:
+# Three replicas that form one cluster; see docs/operate/kubernetes.md. Make the secret first:
 #
 #   kubectl create secret generic visits --from-literal=secret=$(openssl rand -hex 32)
 apiVersion: v1
@@ -68,7 +68,7 @@ spec:
             # Port 7946 is left out: kubectl refuses to forward a port that is declared only for UDP.
           resources:
             requests: {memory: 512Mi}   # each pod holds the whole state
-            limits: {memory: 512Mi}     # change it together with the last two variables; see docs/limits.md
+            limits: {memory: 512Mi}     # change it together with the last two variables; see docs/operate/memory.md
           # A node reads its state before it serves anything. This allows 5 minutes for that.
           startupProbe: {httpGet: {path: /clatter/livez, port: admin}, periodSeconds: 2, failureThreshold: 150}
           livenessProbe: {httpGet: {path: /clatter/livez, port: admin}}

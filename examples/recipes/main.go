@@ -1,6 +1,6 @@
 // Recipes builds well-known patterns from keys and watches: ZooKeeper's lock and election, the
 // SET NX lock, Redlock, a fixed-window rate limit, agreement on one value, a counter by
-// compare-and-swap, and a message to all nodes. docs/recipes.md says when to use each.
+// compare-and-swap, and a message to all nodes. docs/guides/recipes.md says when to use each.
 //
 //	go run ./examples/recipes     # ends by itself
 //

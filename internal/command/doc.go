@@ -24,7 +24,7 @@
 //   - Only [OpVersion] raises the version. The leader proposes it after asking each voter and standby
 //     directly. A build that does not support it stops at that entry, and nodes whose version ranges do
 //     not overlap refuse to connect.
-//   - After a change, run .ci/pin as CONTRIBUTING.md describes.
+//   - After a change, run .ci/pin as docs/design/releasing.md describes.
 //
 // # Adding a command
 //

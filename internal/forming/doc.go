@@ -12,5 +12,5 @@
 // No rule can find a group that nothing names and nothing reaches. So [Meet] and [Arbitrate] say which of
 // two groups gives way or pauses when they come into contact, through the network or through the store.
 //
-// docs/forming.md has the promises that follow from these rules.
+// docs/design/forming.md has the promises that follow from these rules.
 package forming

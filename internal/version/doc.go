@@ -5,6 +5,6 @@
 // from [First] to [Newest], and Newest is called its build level. The rules and readers of a
 // released version are never changed or removed.
 //
-// docs/upgrading.md has the upgrade steps and the features of each version. docs/versions.md lists
-// how older clusters and nodes behave differently; add to it when a version changes a rule.
+// docs/operate/upgrading.md has the upgrade steps. docs/releases/cluster-versions.md lists the features
+// of each version, and how older clusters and nodes behave differently; add to it when a version changes a rule.
 package version

@@ -62,10 +62,10 @@ func (a advised) provoke(c client, method, format string, args ...any) reply {
 
 // manualErrors returns the codes of each reason in the table.
 func manualErrors(t *testing.T) map[string][]string {
-	page, err := os.ReadFile("../../docs/api.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	require.NoError(t, err)
 	_, table, found := strings.Cut(string(page), "| `clatter-reason` | Code | Next step |\n|---|---|---|\n")
-	require.True(t, found, "docs/api.md has no table of errors")
+	require.True(t, found, "docs/reference/api.md has no table of errors")
 	table, _, _ = strings.Cut(table, "\n\n")
 	words, codes := regexp.MustCompile("[a-z_-]+"), map[string][]string{}
 	for row := range strings.Lines(table) {
@@ -81,8 +81,8 @@ func manualErrors(t *testing.T) map[string][]string {
 func TestEachNextStepOfTheManualWorks(t *testing.T) {
 	t.Parallel()
 	table := manualErrors(t)
-	require.ElementsMatch(t, slices.Collect(maps.Keys(table)), slices.Collect(maps.Keys(adviceCases)), "each reason in docs/api.md needs a case")
-	require.ElementsMatch(t, slices.Collect(maps.Keys(table)), api.Reasons(), "each reason needs a row in docs/api.md")
+	require.ElementsMatch(t, slices.Collect(maps.Keys(table)), slices.Collect(maps.Keys(adviceCases)), "each reason in docs/reference/api.md needs a case")
+	require.ElementsMatch(t, slices.Collect(maps.Keys(table)), api.Reasons(), "each reason needs a row in docs/reference/api.md")
 	for reason, follow := range adviceCases {
 		t.Run(reason, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -35,7 +35,7 @@ func limitUsage(t *testing.T, n *node.Node, name node.Limit) node.LimitUsage {
 }
 
 func TestEveryLimitCanBeSetAndIsDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/limits.md")
+	manual, err := os.ReadFile("../../docs/reference/limits.md")
 	require.NoError(t, err)
 	source, err := os.ReadFile("../limits.go")
 	require.NoError(t, err)

@@ -519,7 +519,7 @@ func TestMonitoringNamesWhatHoldsAStuckCluster(t *testing.T) {
 		"exp_annotations": object{
 			"summary": `The cluster shop is stuck: its memory is full and does not drain. 40MiB are held by queue "a\"b".`,
 			"description": "Start missing workers, or raise memory_bytes if all voters and standbys have the memory, before you delete anything. " +
-				"'clatter doctor' has the commands; see docs/full-cluster.md.",
+				"'clatter doctor' has the commands; see docs/runbooks/full-cluster.md.",
 		},
 	}}
 

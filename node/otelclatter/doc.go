@@ -35,5 +35,5 @@
 // They measure the same as the built-in metrics of those names, except that every volatile task is timed.
 // The gauges and the count of dropped carries are in /metrics only.
 //
-// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/tracing.md
+// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/guides/tracing.md
 package otelclatter

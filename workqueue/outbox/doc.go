@@ -19,5 +19,5 @@
 // They do so from cluster version 7, and only while the queue has no ready task. The handler's node needs
 // write access to the outbox's name, and the relay read access to the queue.
 //
-// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/outbox.md
+// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/guides/outbox.md
 package outbox

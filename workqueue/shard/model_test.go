@@ -29,7 +29,7 @@ var (
 // modelShards is the most shards that a group has.
 const modelShards = 8
 
-// TestModel checks the promises of docs/shards.md from outside, under random options, actions and faults.
+// TestModel checks the promises of docs/guides/shards.md from outside, under random options, actions and faults.
 // A seed fixes those, but not the order of goroutines, so a failure may need -count to appear again.
 func TestModel(t *testing.T) {
 	testsize.Medium(t)

@@ -102,5 +102,5 @@
 //	go test ./internal/engine -run HostileProposer -hostile.turns 1000 -hostile.seed 7
 //	go test ./internal/engine -tags stock -run '^$' -bench 'Writes|ViewChange' -benchtime 100x
 //
-// [Byzantine mode]: https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md
+// [Byzantine mode]: https://github.com/clatter-go/clatter/blob/main/docs/guides/byzantine.md
 package replica

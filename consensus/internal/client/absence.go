@@ -28,7 +28,7 @@ func (a *absence) note(c *Client) {
 	case !a.told && time.Since(a.since) >= patience:
 		a.told = true
 		c.cfg.Logger.Warn("consensus: no quorum, calls wait for one", "for", time.Since(a.since).Round(time.Second), "why", c.host.Why(),
-			"see", "clatter's docs/operations.md#troubleshooting or, on Kubernetes, docs/kubernetes.md#when-no-pod-is-ready")
+			"see", "clatter's docs/runbooks/README.md#troubleshooting or, on Kubernetes, docs/runbooks/kubernetes.md#when-no-pod-is-ready")
 	}
 }
 

@@ -1,4 +1,4 @@
-// Peerbench measures clatter beside other systems, and writes the figures of docs/benchmarks.md and
+// Peerbench measures clatter beside other systems, and writes the figures of docs/reference/benchmarks.md and
 // the README. It runs on Linux, in its own directory. From the repository root:
 //
 //	go -C internal/test/bench run . -rows write,lock/64 -peers redis   print a selection
@@ -39,7 +39,7 @@
 // every 5 ms. Nine callers fill the state, with 100 keys or tasks in each call.
 //
 // The memory rows run only on request, and are saved in memory.json. In them the job itself writes, as a client,
-// so that the callers' memory counts for neither system. docs/benchmarks.md says what is measured.
+// so that the callers' memory counts for neither system. docs/reference/benchmarks.md says what is measured.
 //
 // # How the systems differ
 //

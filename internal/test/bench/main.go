@@ -41,7 +41,7 @@ func run(ctx context.Context) error {
 		return runChild(ctx, role)
 	}
 	var s settings
-	rowNames := flag.String("rows", "page", "rows or groups of rows, separated by commas; \"page\" is those of docs/benchmarks.md, \"readme\" those of the README, and \"all\" every row")
+	rowNames := flag.String("rows", "page", "rows or groups of rows, separated by commas; \"page\" is those of docs/reference/benchmarks.md, \"readme\" those of the README, and \"all\" every row")
 	peerNames := flag.String("peers", "all", "systems to measure beside clatter, separated by commas, or \"none\"")
 	rounds := flag.Int("rounds", 5, "rounds, of which the tables show medians; 0 only compiles")
 	binaries := flag.String("binaries", "", "keep the suites' binaries in this `directory`, so that a later run need not link them")

@@ -91,7 +91,7 @@ func TestTheREADMEHasOnlyMediansAndTheBenchmarksPageTheDetails(t *testing.T) {
 			"| **300 ms** | 900 ms |  |",
 			"1 round of 3 s, in which the systems take turns",
 		},
-		"docs/benchmarks.md": {
+		"docs/reference/benchmarks.md": {
 			"| 3 processes | 600/s, p99 2 ms | 200/s, p99 7 ms<br>clatter 3.0× |",
 			"| 3 processes, 64 workers each | 900/s, p99 4 ms | 1,800/s, p99 8 ms<br>clatter 0.50× |",
 			"| 300 ms | 900 ms<br>clatter 3.0× |",

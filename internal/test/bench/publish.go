@@ -31,7 +31,7 @@ func republish(file string) error {
 func render(repository string, rec *record) (map[string]string, error) {
 	if rec.file == memoryFile {
 		return spliceAll(repository, map[string]string{}, map[string]map[string]string{
-			"docs/benchmarks.md": {"memory": rec.memoryTable(rows) + "\n" + rec.describeMemory()},
+			"docs/reference/benchmarks.md": {"memory": rec.memoryTable(rows) + "\n" + rec.describeMemory()},
 		})
 	}
 	page, err := newPlan("page", "all")
@@ -44,10 +44,10 @@ func render(repository string, rec *record) (map[string]string, error) {
 	}
 	isTask := func(r row) bool { return r.name == "durable" }
 	tasks := rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), func(r row) bool { return !isTask(r) }), page.peers)
-	files := map[string]string{filepath.Join(repository, "docs/benchmarks.svg"): rec.chart()}
+	files := map[string]string{filepath.Join(repository, "docs/images/benchmarks.svg"): rec.chart()}
 	return spliceAll(repository, files, map[string]map[string]string{
 		"README.md": {"headline": rec.headlineTable(headline.rows, headline.peers) + "\n" + rec.headlineMethod()},
-		"docs/benchmarks.md": {
+		"docs/reference/benchmarks.md": {
 			"run":    rec.describe(),
 			"peers":  rec.peerTable(slices.DeleteFunc(slices.Clone(page.rows), isTask), page.peers),
 			"suites": strings.TrimPrefix(tasks+"\n"+rec.suiteTable(page.rows), "\n"),

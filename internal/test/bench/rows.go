@@ -25,7 +25,7 @@ type row struct {
 	own         bool        // has no peers, and is in a table of its own
 	memory      bool        // is in the table of peak memory, which has a run and a file of its own
 	once        bool        // runs only in one round; not for shared rows
-	extra       bool        // is not in the main run of docs/benchmarks.md, and runs only on request
+	extra       bool        // is not in the main run of docs/reference/benchmarks.md, and runs only on request
 }
 
 // These are the set-ups that several rows share.

@@ -11,10 +11,10 @@ import (
 
 var number = regexp.MustCompile(`\d+(?:[.,]\d+)*`)
 
-// The README repeats rows of docs/benchmarks.md, so that the two cannot drift apart.
+// The README repeats rows of docs/reference/benchmarks.md, so that the two cannot drift apart.
 func TestHeadlineFiguresAreThoseOfTheBenchmarks(t *testing.T) {
 	var measured [][]string
-	for _, line := range readPage(t, "docs/benchmarks.md").prose {
+	for _, line := range readPage(t, "docs/reference/benchmarks.md").prose {
 		measured = append(measured, number.FindAllString(line, -1))
 	}
 	_, section, _ := strings.Cut(strings.Join(readPage(t, "README.md").prose, "\n"), "\n## Performance\n")
@@ -31,7 +31,7 @@ func TestHeadlineFiguresAreThoseOfTheBenchmarks(t *testing.T) {
 	for _, line := range lines {
 		figures := number.FindAllString(line, -1)
 		found := slices.ContainsFunc(measured, func(row []string) bool { return isSubsequence(figures, row) })
-		require.True(t, found, "no line of docs/benchmarks.md has the figures of this line of README.md:\n%s", line)
+		require.True(t, found, "no line of docs/reference/benchmarks.md has the figures of this line of README.md:\n%s", line)
 	}
 }
 

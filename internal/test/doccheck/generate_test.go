@@ -217,6 +217,9 @@ func (m *module) addPageTests(p page) error {
 		m.files[pkg+"/statements.go"] = "package " + pkg + "\n" + statementsFile // shared.go needs it, also on a page without statements
 		m.addTests(pkg, f)
 	}
+	if !slices.Contains(m.imported, pkg) { // the page has no Go blocks
+		m.imported = append(m.imported, pkg)
+	}
 	return nil
 }
 

@@ -1,7 +1,7 @@
 // Package doccheck tests the documentation: links resolve, cited protocol rules are defined, and Go
 // snippets compile, handle their errors and behave as the pages say.
 //
-// Run it with CLATTER_TESTS=all. Add "-run TestSnippets -args -page docs/locks.md" to build one page.
+// Run it with CLATTER_TESTS=all. Add "-run TestSnippets -args -page docs/guides/locks.md" to build one page.
 //
 // # Snippets
 //

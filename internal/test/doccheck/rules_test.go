@@ -62,7 +62,7 @@ func goComments(src []byte) (comments []string) {
 
 func TestCitedRulesHaveAnchors(t *testing.T) {
 	testsize.Medium(t)
-	defined := readPage(t, "docs/protocol.md").anchors()
+	defined := readPage(t, "docs/design/protocol.md").anchors()
 	cited := map[string]bool{}
 	for _, name := range append(filesWith(t, checkout, ".go"), filesWith(t, checkout, ".txt")...) {
 		src, err := fs.ReadFile(checkout, name)
@@ -73,7 +73,7 @@ func TestCitedRulesHaveAnchors(t *testing.T) {
 		}
 		for _, anchor := range citations(comments) {
 			if !defined[anchor] && !cited[anchor] {
-				t.Errorf("%s cites a rule that docs/protocol.md does not define: add <a id=%q></a>", name, anchor)
+				t.Errorf("%s cites a rule that docs/design/protocol.md does not define: add <a id=%q></a>", name, anchor)
 			}
 			cited[anchor] = true
 		}

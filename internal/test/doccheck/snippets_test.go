@@ -18,7 +18,7 @@ import (
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
-var onlyPage = flag.String("page", "", "check the snippets of this page only, for example docs/locks.md")
+var onlyPage = flag.String("page", "", "check the snippets of this page only, for example docs/guides/locks.md")
 
 // patience only turns a hang into a failure. No check depends on speed.
 const patience = 3 * time.Minute

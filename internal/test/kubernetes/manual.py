@@ -1,15 +1,15 @@
-"""Reads docs/kubernetes.md, so that scenarios run the commands that users copy."""
+"""Reads the manual's pages on Kubernetes, so that scenarios run the commands that users copy."""
 
 import re
 
 from kube import CHECKOUT
 
-PAGE = (CHECKOUT / "docs/kubernetes.md").read_text()
-POINTER = "docs/kubernetes.md#when-no-pod-is-ready"
+PAGES = "\n".join((CHECKOUT / page).read_text() for page in ("docs/operate/kubernetes.md", "docs/runbooks/kubernetes.md"))
+POINTER = "docs/runbooks/kubernetes.md#when-no-pod-is-ready"
 
 
 def section(heading: str) -> str:
-    return PAGE.split(f"# {heading}\n")[1].split("\n#")[0]
+    return PAGES.split(f"# {heading}\n")[1].split("\n#")[0]
 
 
 def commands(heading: str, fleet: bool) -> list[str]:

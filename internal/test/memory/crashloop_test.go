@@ -21,7 +21,7 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// The numbers are those of the steps under "Voters run out of memory" in docs/operations.md.
+// The numbers are those of the steps under "Voters run out of memory" in docs/runbooks/out-of-memory.md.
 func TestTheManualLeadsOutOfACrashLoop(t *testing.T) {
 	const size, purgedQueue = 4000, "mail"
 	cli, err := proc.Build(t.TempDir(), "node/cmd/clatter")
@@ -121,7 +121,7 @@ func (p *pod) snapshotBytes() (size int64) {
 
 // runStep runs the commands that the manual shows in a step, confirms their questions, and returns their output.
 func (c *cluster) runStep(cli, number string) (output string) {
-	_, section, _ := strings.Cut(source(c.t, "docs/operations.md"), "\n## Voters run out of memory\n")
+	_, section, _ := strings.Cut(source(c.t, "docs/runbooks/out-of-memory.md"), "\n## Voters run out of memory\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	step := regexp.MustCompile(`(?m)^` + number + `\. .*\n(?: .*\n|\n)*`).FindString(section)
 	commands := regexp.MustCompile(`(?m)^ +clatter (.*)`).FindAllStringSubmatch(step, -1)

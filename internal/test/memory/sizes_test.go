@@ -67,7 +67,7 @@ func sizesOf(t *testing.T, manifest string) sizes {
 	return s
 }
 
-// The rule is that of "How to size a node" in docs/limits.md.
+// The rule is that of "How to size a node" in docs/operate/memory.md.
 func TestTheExamplesFollowTheSizingRule(t *testing.T) {
 	for manifest, extraCopies := range map[string]int{statefulSet: 0, deployment: 2} {
 		s := sizesOf(t, manifest)

@@ -1,6 +1,6 @@
 //go:build procedures && linux
 
-// Package procedures carries out the procedures of docs/operations.md on real processes:
+// Package procedures carries out the procedures of docs/operate and docs/runbooks on real processes:
 //
 //	go test -tags procedures -timeout 15m ./internal/test/procedures
 //

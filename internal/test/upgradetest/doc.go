@@ -4,5 +4,5 @@
 //	.ci/upgrade-check          everything
 //
 // Each node is a process of the program in the agent directory, on loopback and real files.
-// docs/testing-clatter.md lists the checks, and says how to add a stored feature.
+// docs/design/testing.md lists the checks, and says how to add a stored feature.
 package upgradetest

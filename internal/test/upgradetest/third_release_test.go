@@ -15,7 +15,7 @@ import (
 )
 
 // Build level 3 cannot read a snapshot or backup that has a schedule and more than 64 KiB of
-// tasks, although what it writes is whole. These tests follow the steps in docs/versions.md.
+// tasks, although what it writes is whole. These tests follow the steps in docs/releases/before-0.5.md.
 
 const (
 	// unreadable is part of the error with which the release refuses such a state.
@@ -237,7 +237,7 @@ func TestARestoreDuringAnUpgradeFromTheThirdReleaseKeepsTheReplicasEqual(t *test
 	require.ErrorContains(t, old.fails("restore "+backup), unreadable)
 	current.requireContents(contents{tasks: enoughTasks, rounds: 1})
 	current.must("restore " + backup)
-	// The ticks may have a gap, because the schedule runs during the restore: see "Restore" in docs/operations.md.
+	// The ticks may have a gap, because the schedule runs during the restore: see "Restore" in docs/runbooks/lost-data.md.
 	// None may be stored twice, because the restore also removes the task of a tick that is submitted again.
 	old.must("ticks with-gaps")
 	require.Equal(t, enoughTasks, old.number("tasks"))

@@ -1,4 +1,4 @@
-// The API of clatter for other languages. The manual is docs/api.md.
+// The API of clatter for other languages. The manual is docs/reference/api.md.
 //
 // Conventions:
 //   - Tokens and revisions can exceed 2^53. In JSON they are strings; never convert them to a float.

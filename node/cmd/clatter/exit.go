@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// Exit codes. They are documented in docs/cli.md, and scripts depend on them.
+// Exit codes. They are documented in docs/reference/cli.md, and scripts depend on them.
 const (
 	exitOK          = 0
 	exitError       = 1 // any failure that has no code of its own

@@ -30,7 +30,7 @@ k, M, G and T (or kB, MB, ...) are powers of 1000, and Ki, Mi, Gi and Ti
 to country, such as 100.000 or 1,500G, is refused.
 
 memory_bytes should be twice the size of your data, and must fit the memory of every
-voter and standby; see docs/limits.md.`,
+voter and standby; see docs/operate/memory.md.`,
 		Example: "  clatter limits set memory_bytes 1GiB",
 		Args:    cobra.ExactArgs(2),
 		PreRunE: func(_ *cobra.Command, args []string) error {

@@ -7,7 +7,7 @@
 // It connects as a short-lived node that never votes, so the services in the cluster need no
 // endpoint for it. Run "clatter help" for the commands, or read the [manual].
 //
-// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/cli.md
+// [manual]: https://github.com/clatter-go/clatter/blob/main/docs/reference/cli.md
 package main
 
 import (

@@ -1,6 +1,6 @@
 // Package configtable lists the settings of a node.Config, and reads them from flags and variables.
 // node.ConfigFromEnv and "clatter agent" both use it, so a setting means the same to both, and a test
-// keeps docs/settings.md equal to it.
+// keeps docs/reference/settings.md equal to it.
 //
 // Package node imports this one, so rows name their fields, and Read sets them by reflection.
 package configtable

@@ -1,6 +1,6 @@
 package configtable
 
-// Rows are all settings, in the order of docs/settings.md.
+// Rows are all settings, in the order of docs/reference/settings.md.
 var Rows = []Row{
 	{
 		Field: "Name", Flag: "name", Kind: text,

@@ -97,7 +97,7 @@ func TestTheChoicesAreTheNamesOfTheConstants(t *testing.T) {
 }
 
 func TestTheManualListsEverySetting(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/settings.md")
+	page, err := os.ReadFile("../../../docs/reference/settings.md")
 	require.NoError(t, err)
 	_, rest, found := strings.Cut(strings.ReplaceAll(string(page), "\r\n", "\n"), "| Field | Flag | Variable | Default | Meaning |\n|---|---|---|---|---|\n")
 	require.True(t, found, "the page has no table of settings")
@@ -108,7 +108,7 @@ func TestTheManualListsEverySetting(t *testing.T) {
 		if row.Flag == "" {
 			names = fmt.Sprintf("| `%s` | none | none | ", row.Field)
 		}
-		require.True(t, i < len(lines) && strings.HasPrefix(lines[i], names), "row %d of docs/settings.md must begin with %s", i+1, names)
+		require.True(t, i < len(lines) && strings.HasPrefix(lines[i], names), "row %d of docs/reference/settings.md must begin with %s", i+1, names)
 		byDefault, meaning, _ := strings.Cut(lines[i][len(names):], " | ")
 		assert.Regexp(t, `^\S+( \S+){3,}\. \|$`, meaning, "the meaning of %s must be a sentence", row.Field)
 		assert.NotEmpty(t, byDefault, row.Field)

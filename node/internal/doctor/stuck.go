@@ -29,7 +29,7 @@ func (e *examination) checkStuck(memory node.LimitUsage) bool {
 	}
 
 	var steps []string
-	for _, step := range slices.Concat(harmless, []string{e.raiseStep(r)}, destructive, []string{"See docs/full-cluster.md."}) {
+	for _, step := range slices.Concat(harmless, []string{e.raiseStep(r)}, destructive, []string{"See docs/runbooks/full-cluster.md."}) {
 		if step != "" && !slices.Contains(steps, step) {
 			steps = append(steps, step)
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 const stuckAdvice = "Start missing workers, or raise memory_bytes if all voters and standbys have the memory, before you delete anything. " +
-	"'clatter doctor' has the commands; see docs/full-cluster.md."
+	"'clatter doctor' has the commands; see docs/runbooks/full-cluster.md."
 
 // Drain watches whether a full cluster drains. Every replica does so, and a new leader therefore knows what the old one did.
 type Drain struct {

@@ -1,4 +1,4 @@
-// Package policyfile parses a policy file and gives its verdicts. docs/permissions.md has the format.
+// Package policyfile parses a policy file and gives its verdicts. docs/operate/permissions.md has the format.
 package policyfile
 
 import (

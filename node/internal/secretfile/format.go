@@ -119,7 +119,7 @@ func checkSecretLine(line string) error {
 	}
 	if placeholder.Is(line) {
 		return errors.New("looks like a placeholder that was not filled in: replace it with the secret; " +
-			`if the text is already in use, write the line as insecure "THE TEXT" and rotate to a new one, as docs/deployment.md describes`)
+			`if the text is already in use, write the line as insecure "THE TEXT" and rotate to a new one, as docs/operate/security.md describes`)
 	}
 	// Random bytes are not text and match a form only by chance. UTF-16 with its mark is not UTF-8 either.
 	if utf8.ValidString(line) || strings.Count(line, "\x00") > len(line)/3 {

@@ -1,4 +1,4 @@
-// Package servicefile registers and checks the services that an agent's file lists. docs/services.md has
+// Package servicefile registers and checks the services that an agent's file lists. docs/guides/services.md has
 // the format.
 package servicefile
 

@@ -1,5 +1,5 @@
 // Package sizing relates the limit memory_bytes to the memory of a replica, by the rule in
-// docs/limits.md. It does no I/O. The log, the metrics and the doctor share it, so they agree.
+// docs/operate/memory.md. It does no I/O. The log, the metrics and the doctor share it, so they agree.
 package sizing
 
 import (

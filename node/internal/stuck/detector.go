@@ -2,7 +2,7 @@
 // Each replica has a [Detector], whose [Report] the log, the metrics and the doctor share.
 //
 // Refusals and starts of attempts prove nothing, because both kinds of cluster have them. What counts is
-// how much of the memory belongs to work that finishes. docs/capacity.md states the rules.
+// how much of the memory belongs to work that finishes. docs/reference/memory.md states the rules.
 package stuck
 
 import (

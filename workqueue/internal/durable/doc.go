@@ -2,7 +2,7 @@
 //
 // A node tells the table how many tasks it wants, and receives claims under a session that it renews.
 // Queues with the same lease share that session. An outcome that is reported under an outdated claim
-// changes nothing (invariant T1 of docs/protocol.md). The tasks of a lost node run before all others,
+// changes nothing (invariant T1 of docs/design/protocol.md). The tasks of a lost node run before all others,
 // and a node gets no more of them once it has been silent for 3 s, or 0.3 of a shorter lease.
 //
 // # Shared commands
@@ -18,7 +18,7 @@
 // half. Tasks that still wait after 250 ms go back to the table. A task
 // that asks for labels, or has just lost a worker, is never stolen.
 //
-// Tasks with a mean duration up to 10 ms are lent (rule 5 of docs/protocol.md): the claims stay with
+// Tasks with a mean duration up to 10 ms are lent (rule 5 of docs/design/protocol.md): the claims stay with
 // the lender, and the thief runs them under a lease that it renews there. Only the first loan in 0.4
 // leases waits for a commit. Longer tasks are transferred: one commit gives the thief its own claims.
 //

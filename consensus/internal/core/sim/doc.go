@@ -14,7 +14,7 @@
 // or leave, and trouble strikes in the middle of a change.
 //
 // Each seed also draws a cluster version, an upgrade in mid-run and a cleanup batch, and
-// may step the wall clocks. See docs/testing-clatter.md.
+// may step the wall clocks. See docs/design/testing.md.
 //
 // A run ends in one of two ways. Either all faults end, and everything must come to
 // rest; or with [Config.Alive] most nodes and some clients are chosen, all other

@@ -13,7 +13,7 @@ const manualAddr = "localhost:7950"
 
 // snippets returns the manual's code blocks in one language, with the agent's address in place of the manual's.
 func snippets(t *testing.T, language string, a agent) (blocks []string) {
-	page := readFile(t, "../../../../docs/api.md")
+	page := readFile(t, "../../../../docs/guides/python-and-nodejs.md") + readFile(t, "../../../../docs/reference/api.md")
 	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
 		require.NotContains(t, strings.ReplaceAll(match[1], manualAddr, ""), "localhost")
 		blocks = append(blocks, strings.ReplaceAll(match[1], manualAddr, a.API))

@@ -135,7 +135,7 @@ func (c *checker) servedEmpty(p *process) {
 }
 
 // noteRescueAdvice records whether a replica asks an operator to restore its state. Without a store, an
-// empty cluster that the faults allowed goes on serving for that long: see "Limits" in docs/forming.md.
+// empty cluster that the faults allowed goes on serving for that long: see "Known limits" in docs/operate/without-disks.md.
 func (c *checker) noteRescueAdvice(asked bool) {
 	allowed := c.stranded.Load() || c.fleet.exposure.allowsTwoHolders()
 	c.stranded.Store(asked && allowed && !c.fleet.store)

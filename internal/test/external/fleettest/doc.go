@@ -3,7 +3,7 @@
 //
 // TestSchedules draws a set-up and a few episodes from each seed. An episode combines faults, such as a
 // partition or a failing store, with actions of the platform, such as a deploy or a crash. Every node
-// competes for one lock and writes a key all the time, and the test checks what docs/forming.md promises:
+// competes for one lock and writes a key all the time, and the test checks what docs/design/forming.md promises:
 //
 //   - One lock has one holder, except while two groups cannot learn of each other, and for 30 s after that.
 //   - With a backup store, tokens increase from one group to the next.

@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// An apiCaller is a program in another language that follows docs/api.md.
+// An apiCaller is a program in another language that follows docs/reference/api.md.
 type apiCaller struct {
 	*process
 	handler *api.Handler

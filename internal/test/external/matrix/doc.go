@@ -1,5 +1,5 @@
 // Package matrix tests every public feature under every operating condition, in fake time.
-// It contains only tests; see docs/testing-clatter.md.
+// It contains only tests; see docs/design/testing.md.
 //
 // # Columns
 //

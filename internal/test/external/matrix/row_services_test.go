@@ -68,7 +68,7 @@ func useServices(name string) program {
 }
 
 // maxDrainLag is how long a caller that reaches a quorum may list a drained instance during transient faults.
-// "Faults" in docs/services.md allows seconds.
+// "Faults" in docs/guides/services.md allows seconds.
 const maxDrainLag = 10 * time.Second
 
 // checkDrained checks that the caller no longer lists the drained instance with this tag.

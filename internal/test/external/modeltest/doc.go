@@ -3,7 +3,7 @@
 //
 // Each seed draws a plan: a cluster, the settings and workers of two queues, and a subset of the task
 // options, handler behaviors, calls and faults. Small subsets make rare pairs of features meet often.
-// One caller then makes random calls, and the test checks the promises of docs/queues.md through the
+// One caller then makes random calls, and the test checks the promises of docs/guides/queues.md through the
 // public API alone: at each start of an attempt, after each call, and in a final audit of every task.
 //
 // A seed fixes the plan but not the order of goroutines, so a failure may need several runs:

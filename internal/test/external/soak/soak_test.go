@@ -28,7 +28,7 @@ func TestSoak(t *testing.T) {
 	asked := false
 	flag.Visit(func(f *flag.Flag) { asked = asked || strings.HasPrefix(f.Name, "soak.") })
 	if !asked {
-		t.Skip("set -soak.duration to run it; see docs/testing-clatter.md")
+		t.Skip("set -soak.duration to run it; see docs/design/testing.md")
 	}
 	var h soak.History
 	if *recheck != "" {

@@ -16,7 +16,7 @@ func TestTheStateThatEachReleaseWroteIsReadWhole(t *testing.T) {
 	for v := version.Third; v <= version.Released; v++ {
 		t.Run(fmt.Sprint("v", v), func(t *testing.T) {
 			state, err := aged.Recorded(v)
-			require.NoError(t, err, "record the state of each release; see CONTRIBUTING.md")
+			require.NoError(t, err, "record the state of each release; see docs/design/releasing.md")
 			requireReadWhole(t, state)
 		})
 	}

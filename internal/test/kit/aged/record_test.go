@@ -19,7 +19,7 @@ var record = flag.String("record", "", "write the aged state of the newest versi
 
 func TestRecord(t *testing.T) {
 	if *record == "" {
-		t.Skip("set -record to close a version; see CONTRIBUTING.md")
+		t.Skip("set -record to close a version; see docs/design/releasing.md")
 	}
 	m, err := aged.Build(version.Newest)
 	require.NoError(t, err)

@@ -4,7 +4,7 @@
 // "clatter-bft demo" shows a cluster with a replica that lies.
 //
 // The exit status is 0 on success, 1 on failure and 2 for a wrong command line.
-// See https://github.com/clatter-go/clatter/blob/main/docs/byzantine.md.
+// See https://github.com/clatter-go/clatter/blob/main/docs/guides/byzantine.md.
 package main
 
 import (

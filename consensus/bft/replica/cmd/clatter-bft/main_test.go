@@ -69,7 +69,7 @@ func TestTheDemoPrintsWhatTheManualShows(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
 	out := succeed(t, "", "demo")
-	manual, err := os.ReadFile("../../../../../docs/byzantine.md")
+	manual, err := os.ReadFile("../../../../../docs/guides/byzantine.md")
 	require.NoError(t, err)
 	assert.Contains(t, string(manual), "```text\n"+out+"```")
 	left, err := os.ReadDir(tmp)

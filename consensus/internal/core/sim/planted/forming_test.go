@@ -14,7 +14,7 @@ const (
 	takeovers    = explore + "TestTakeoversKeepWritesAndTokens"
 )
 
-// formingBugs break the rules of docs/forming.md.
+// formingBugs break the rules of docs/design/forming.md.
 var formingBugs = []bug{
 	// No earlier group runs.
 	{

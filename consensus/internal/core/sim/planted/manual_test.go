@@ -36,7 +36,7 @@ func listItems(t *testing.T, file string) (items []string) {
 
 func TestEveryDifferenceFromStockRaftHasABug(t *testing.T) {
 	t.Parallel()
-	rows := append(tableRows(t, "docs/architecture.md", "Differences from stock Raft"), listItems(t, "consensus/internal/core/replica/doc_messages.go")...)
+	rows := append(tableRows(t, "docs/design/architecture.md", "Differences from stock Raft"), listItems(t, "consensus/internal/core/replica/doc_messages.go")...)
 	covered := map[string]bool{}
 	for _, b := range bugs {
 		for _, start := range b.rows {

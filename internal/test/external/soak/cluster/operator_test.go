@@ -21,7 +21,7 @@ const (
 	storeIsTaken = "another cluster of the same name owns the backup store"
 )
 
-// TestOperator follows the procedures of docs/backups.md, and those under "What needs a person" in docs/forming.md.
+// TestOperator follows the procedures of docs/operate/backups.md, and those under "What needs a person" in docs/runbooks/forming.md.
 func TestOperator(t *testing.T) {
 	cli, err := proc.Build(t.TempDir(), "node/cmd/clatter")
 	require.NoError(t, err)

@@ -159,7 +159,7 @@ func (f *fleet) files(store, pattern string) []string {
 	return names
 }
 
-// copyFolder copies the claims first, and then the other files, as docs/backups.md says.
+// copyFolder copies the claims first, and then the other files, as docs/operate/backups.md says.
 func (o operator) copyFolder(from, to string) {
 	folder := filepath.Join(o.path(to), "fleet")
 	require.NoError(o.t, os.MkdirAll(folder, 0o700))
