@@ -68,7 +68,7 @@ func (c *churn) up(i int) {
 // restarts and splits happen on a lossy network and checks every watcher's story (M1),
 // and that all see all once it is over.
 func TestWatchersAgreeThatMembersComeAndGoByTurnsUnderChurn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Pick(1, 6)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -113,7 +113,7 @@ func requireAlternation(t *testing.T, n *testNode) {
 // node tells of itself then arrives all the same, and sooner than by an exchange of whole
 // lists, which is every 30 s.
 func TestNewsArrivesAmongManyStartsThatAreGone(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for seed := range testsize.Pick(2, 10) {
 		inBubble(t, func(t *testing.T, mem *memnet.Net) {

@@ -336,7 +336,7 @@ func TestIslandsThatWereBornApartMeetThroughTheirSeeds(t *testing.T) {
 }
 
 func TestLossOfAFifthIsNoFailure(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		mem.SetAll(memnet.Rule{Drop: 0.2, Dup: 0.01, Delay: 2 * time.Millisecond, Jitter: 5 * time.Millisecond})
@@ -468,7 +468,7 @@ func TestTwoFoundedClustersDoNotMerge(t *testing.T) {
 
 // Protocol 31: who comes second under the name of a living node is not let in.
 func TestACopyOfALivingNameIsNotLetIn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 3, seedsOf(3))

@@ -125,7 +125,7 @@ func TestDetectionOfAnyNumberOfDeathsTakesFifteenProbeIntervalsAtMost(t *testing
 }
 
 func TestDetectionTakesSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	t.Run("after its restart", func(t *testing.T) {
 		trials(t, 3, func(c trial) time.Duration {
@@ -261,7 +261,7 @@ func (w lossyWire) WritePacket(b []byte, to netip.AddrPort, name string) error {
 }
 
 func TestDetectionSparesAMemberThatCanBeReachedSomehow(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	t.Run("through another member", func(t *testing.T) {
 		trials(t, 5, func(c trial) time.Duration {
@@ -289,7 +289,7 @@ func TestDetectionSparesAMemberThatCanBeReachedSomehow(t *testing.T) {
 }
 
 func TestDetectionAddsFewPacketsToAnIdleNode(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, size := range []int{3, 5, 10, 33} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

@@ -166,7 +166,7 @@ func sights() *rapid.Generator[sight] {
 // TestComingAndGoingAlternateForEveryWatcher feeds arbitrary gossip to a roster and
 // lets watchers read at arbitrary moments, also so rarely that they miss events (M1).
 func TestComingAndGoingAlternateForEveryWatcher(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Unix(0, 0)
 		r := newRoster("n0", 2, netip.MustParseAddrPort("10.0.0.9:1"), meta{}, now)

@@ -101,7 +101,7 @@ func TestLocksOvertakeWrites(t *testing.T) {
 }
 
 func TestLocksOvertakeLargeAnswersAndWatchEvents(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster, nodes := slowCluster(t)
@@ -164,7 +164,7 @@ func TestLocksOvertakeTasksWhichStillRunOnce(t *testing.T) {
 }
 
 func TestWritesThatWaitAreCounted(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster, nodes := slowCluster(t)
@@ -186,7 +186,7 @@ func TestWritesThatWaitAreCounted(t *testing.T) {
 }
 
 func TestAnUnlockStaysBehindTheWritesThatItsHoldGuards(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {

@@ -370,6 +370,7 @@ func TestRunOfAClientEndsWhenItsClusterIsReplaced(t *testing.T) {
 
 // The old voters have directories and may return, so the client keeps waiting for them.
 func TestAClientSaysThatANewClusterHasItsSeeds(t *testing.T) {
+	testsize.Large(t)
 	withMembers(t, 1, nil, func(t *testing.T, r *clientRig) {
 		const newMember = "127.0.0.101:7946"
 		member, logs := r.cfg, new(logtest.Buffer)

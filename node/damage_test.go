@@ -16,7 +16,7 @@ import (
 )
 
 func TestDamagedDataIsRefusedAtStartWithItsPlace(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	nodes, cfgs := real(t, 1, nil)
 	const mark = "a value that is easily found"
 	for i := range 50 {

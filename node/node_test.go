@@ -234,7 +234,7 @@ func TestAClosedNodeAnswersEveryCallAtOnce(t *testing.T) {
 
 // Nothing but a secret in common, as on the laptops of a workshop.
 func TestNodesOnOneNetworkNeedNoAddresses(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	netns.Run(t, func(t *testing.T) {
 		nodes, _ := real(t, 3, func(_ int, c *node.Config) {
 			c.Listen, c.Join = "0.0.0.0:0", []string{"lan://"}

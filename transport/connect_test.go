@@ -186,7 +186,7 @@ func TestSimultaneousDialsLoseNothing(t *testing.T) {
 // The same with streams that their opener writes, closes and forgets, over links that
 // lose packets: only the counts of opened streams tell that some are still to come.
 func TestSimultaneousDialsLoseNothingThatWasCast(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {

@@ -161,7 +161,7 @@ func TestGossipOfANewerStartDoesNotReachTheOlder(t *testing.T) {
 
 // The filter on a real socket must hand on batches in which gossip and QUIC are mixed.
 func TestGossipAndStreamsShareARealSocket(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	a, b := pair(t)
 	b.Handle(ClassBulk, echo)
 	s, err := a.Open(within(t, 5*time.Second), "b", ClassBulk)

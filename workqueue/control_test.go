@@ -114,7 +114,7 @@ func TestDeadTasksAreListedRedrivenAndPurged(t *testing.T) {
 }
 
 func TestSweepsGoOnUntilAllIsDone(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{})

@@ -118,7 +118,7 @@ func TestTicksThatNobodyCouldSubmitAreCaughtUpWith(t *testing.T) {
 // The ledger takes no tick before one that it has, so who cannot make one has to wait with those
 // that follow.
 func TestATickThatOneNodeCannotMakeIsMadeByAnother(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	// However long nobody can submit: who tries first then depends on it.
 	for outage := time.Duration(0); outage < 30*time.Second; outage += 2300 * time.Millisecond {

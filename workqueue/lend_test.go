@@ -649,7 +649,7 @@ func TestAThiefDoesNotWaitForALastAnswerThatGotLost(t *testing.T) {
 
 // Each has a call on its way for as long as it lasts, and a node has 256 to another one, for all that it does.
 func TestBeyondSoManyLoansTasksAreTransferred(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inWorkshop(t, func(s *workshop) {
 		work := func(ctx context.Context, t *Task[chore]) error { return s.work(ctx, "", t) }

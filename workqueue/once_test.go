@@ -12,7 +12,7 @@ import (
 
 // Nodes are taken for dead, die, leave and start anew while messages are lost.
 func TestAtMostOnceHoldsWhateverFails(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	lost := 0
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

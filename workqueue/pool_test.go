@@ -118,7 +118,7 @@ func queueCommands(w *world) (n int) {
 }
 
 func TestWeightsDivideThePoolsWorkers(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const ms, s = time.Millisecond, time.Second
 	for _, lengths := range [][3]time.Duration{

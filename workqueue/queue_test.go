@@ -187,7 +187,7 @@ func TestCheckpointsReachTheNextAttempt(t *testing.T) {
 }
 
 func TestWaitWorksFromEveryNode(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBothModes(t, 3, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: mode, Retention: time.Minute}, 1, func(n string) Handler[load] { return runs.handler(n, 20*time.Second) })
@@ -451,7 +451,7 @@ func TestCloseEndsEverything(t *testing.T) {
 }
 
 func TestCancelEndsATask(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		causes := make(chan error, 10)
 		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {

@@ -277,7 +277,7 @@ func (c *slowly) Done() <-chan struct{} {
 
 // The task came, was handed back for the end of ctx, and the error said nothing.
 func TestAReserveThatFindsOutLateSaysWhy(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{})

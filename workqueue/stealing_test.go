@@ -15,7 +15,7 @@ import (
 
 // A node has died and nobody knows it yet.
 func TestAnAskWithoutAnAnswerHoldsUpNobody(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for range 10 {
 		bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
 			w.set(func() { nodes[4].peer.down = true })
@@ -36,7 +36,7 @@ func TestAnAskWithoutAnAnswerHoldsUpNobody(t *testing.T) {
 
 // The submitter stands still for a while: others take it for dead, and it does not take them for dead.
 func TestAnOriginThatWasTakenForDeadLosesNothing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, c := range []struct {
 		dead     time.Duration
 		attempts int
@@ -115,7 +115,7 @@ func TestNewsOfATaskReachWhoIsIdle(t *testing.T) {
 
 // Who submits has told everybody before anybody worked.
 func TestWhoComesToWorkFindsWhatHasWaited(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for range 5 {
 		bubble(t, 16, func(t *testing.T, w *world, nodes []*node) {
 			q, err := Open[load](nodes[7], "jobs", Config{Mode: Volatile})

@@ -43,7 +43,7 @@ func TestNothingIsLostOnALossyNetwork(t *testing.T) {
 }
 
 func TestAnIdleClusterIsSilentAndStartsAtOnce(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
 		var mu sync.Mutex
@@ -78,7 +78,7 @@ func TestAnIdleClusterIsSilentAndStartsAtOnce(t *testing.T) {
 }
 
 func TestATaskWakesFewNodesHoweverFarTheyAre(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	bubble(t, 30, func(t *testing.T, w *world, nodes []*node) {
 		w.set(func() { w.trip = 40 * time.Millisecond })
 		runs := newRuns()

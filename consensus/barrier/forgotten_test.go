@@ -31,7 +31,7 @@ func forgotten(t *testing.T, c *nodetest.Cluster, cut int) {
 }
 
 func TestWhoWaitsGoesOnAfterACutOfManyChanges(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

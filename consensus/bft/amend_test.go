@@ -46,7 +46,7 @@ func (r *rig) forceAmendment(next bft.Charter, approvals [][]byte) uint64 {
 }
 
 func TestInvalidAmendmentsAreRefusedByClientsAndReplicas(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		c, q, alice := r.charter, r.charter.Quorum(), r.dial("alice")
@@ -90,7 +90,7 @@ func TestInvalidAmendmentsAreRefusedByClientsAndReplicas(t *testing.T) {
 }
 
 func TestClientsFollowTheReplacementOfAReplica(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true, EarlyVotes: true})

@@ -69,7 +69,7 @@ func certificate(kind wire.Kind, cluster string, g wire.Grant, signers ...string
 }
 
 func TestForgedTruncatedAndForeignCertificatesAreRefused(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, c := range []bft.Charter{charterOf(4), charterOf(7)} {
 		enough := []string{"r0", "r1", "r2"}[:c.Faults()+1]
 		liars := slices.Clip(enough[:c.Faults()])

@@ -263,7 +263,7 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestWatchesFollowKeysAndLeaders(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true})
@@ -407,7 +407,7 @@ func BenchmarkWrites(b *testing.B) {
 }
 
 func TestALostBatchIsSentAgainWhileOtherCallsKeepComing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		n := r.dial("alice").Counter("alice/n")

@@ -15,7 +15,7 @@ import (
 )
 
 func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true})

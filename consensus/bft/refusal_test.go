@@ -17,7 +17,7 @@ import (
 )
 
 func TestARemovedMemberGetsAKeyErrorAtOnce(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		alice, bob := r.dial("alice"), r.dial("bob")

@@ -17,7 +17,7 @@ import (
 )
 
 func TestEarlyVotesDoNotShortenALease(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{EarlyVotes: true})
@@ -76,7 +76,7 @@ func TestLostVotesAreRepeatedAndAnIdleClusterWritesNothing(t *testing.T) {
 }
 
 func TestALifetimeThatBeginsLateInAStepIsNotCutShort(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		store := r.dial("alice").KV("alice/")

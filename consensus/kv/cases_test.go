@@ -210,7 +210,7 @@ func told(t *testing.T, k *kv.KV) (tick func(*kv.KV), latest func() time.Duratio
 }
 
 func TestKV08_ASlowWatcherHoldsUpNobodyAndMissesNothing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)

@@ -55,7 +55,7 @@ func TestATurnThroughAGatewayWithoutAReplicaCostsTwoRoundTrips(t *testing.T) {
 }
 
 func TestATransactionInItsTurnWaitsForAGatewayThatIsCutOff(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		nyc, remote, serve := twoSites(t, 0, 3)

@@ -89,7 +89,7 @@ func TestDeletePrefixNeedsItsGuard(t *testing.T) {
 
 // The deadlines fall on reads and on transactions, before and after these are sent.
 func TestRetryFinishesAnInterruptedDeletePrefix(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 1300
 		c := nodetest.New(t, 3, nodetest.Links(roundTrip(10*time.Millisecond)))

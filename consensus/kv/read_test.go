@@ -23,7 +23,7 @@ func value(t *testing.T, k *kv.KV, key string, opts ...kv.ReadOption) string {
 }
 
 func TestAReplicaThatIsCutOffAnswersWhatMayBeOldAndSaysWhenItIsTooOld(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
@@ -63,7 +63,7 @@ func TestAReplicaThatIsCutOffAnswersWhatMayBeOldAndSaysWhenItIsTooOld(t *testing
 }
 
 func TestANodeWithoutAReplicaAsksTheVotersForWhatMayBeOld(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
@@ -175,7 +175,7 @@ func TestChildrenAreOneLevelOfTheHierarchy(t *testing.T) {
 // More than fit a page, while they come and go: moving is one step, so none is missing or
 // there twice.
 func TestChildrenOfABusyDirectoryAreOneRevision(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 1)

@@ -133,7 +133,7 @@ func TestRunAtTheClustersFenceSaysThatItsFunctionWasNotAlone(t *testing.T) {
 // Every copy of a command that the network makes or keeps back, and every change of leader,
 // is a chance to let a late token in beside a larger one.
 func TestTheClustersFenceKeepsItsOrderOverLossesAndADeadLeader(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)

@@ -25,7 +25,7 @@ func apart(t *testing.T, h *lock.Hold, partition func(...[]int), heal func()) {
 
 // Protocol 24. The clock of the cluster has stood still, so it would keep the lock for a lease.
 func TestWhatWasLostForWantOfAQuorumIsFreeSoonAfter(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
@@ -79,7 +79,7 @@ func TestWhatWasLostIsNotFreeUnderAFunctionThatStillRuns(t *testing.T) {
 
 // Who is told to stop may need longer for that than a lease lasts, as within a Leave of 30 s.
 func TestWhoClosesInOrderKeepsItsLocksUntilItsFunctionsHaveReturned(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, stop := range map[string]func(context.Context, *node.Node, *session.Session) error{
 		"the node":    func(ctx context.Context, n *node.Node, _ *session.Session) error { return n.Leave(ctx) },

@@ -65,7 +65,7 @@ func TestWhatCanNeverWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 }
 
 func TestHoldsAndSessionsOfOthersAreRefused(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, other := cluster(t, 3), nodetest.Single(t)

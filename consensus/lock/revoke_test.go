@@ -16,7 +16,7 @@ import (
 
 // More than a session can have revoked at one time (4096).
 func TestHoldsThatAreTakenAwayAndNeverUnlockedAreForgotten(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)

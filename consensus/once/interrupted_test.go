@@ -45,7 +45,7 @@ func forOneSecond(t *testing.T) context.Context {
 var cacheAllErrors = once.CacheErrors(func(error) bool { return true })
 
 func TestARequestIsNotStoredWhateverEndsItsContext(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	// Each cause interrupts the request on node i.
 	for name, cause := range map[string]func(c *nodetest.Cluster, i int, cancel func()) error{

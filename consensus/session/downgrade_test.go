@@ -28,7 +28,7 @@ func (h *herald) Route(id command.SessionID, fn func(command.Event)) (stop func(
 // A revocation finds the hold for writing or the one for reading, whenever it comes. Seen to fail, in
 // one of some thousand runs: with a Downgrade that passes on nothing.
 func TestARevocationDuringADowngradeIsNotLost(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	c := &herald{Scene: NewScene(t)}
 	k := session.NewKeeper(c, "a", 1, 0, time.Hour, time.Second, slog.New(slog.DiscardHandler))
 	defer k.Close()

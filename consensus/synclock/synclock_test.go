@@ -76,7 +76,7 @@ func TestALostLeaseIsReportedAndStillExcludesLocalGoroutines(t *testing.T) {
 }
 
 func TestLockAndUnlockSurviveAnOutage(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

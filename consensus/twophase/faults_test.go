@@ -179,7 +179,7 @@ func TestAFailedOrUnansweredParticipantCallIsFinishedByRecovery(t *testing.T) {
 }
 
 func TestRecoveryMeetsItsDeadlinesAfterACoordinatorDies(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		points    []string
@@ -287,7 +287,7 @@ func TestWithoutAQuorumBranchesStayPreparedAndNothingBegins(t *testing.T) {
 }
 
 func TestAStalledRecovererAndItsSuccessorAgree(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, 3, func(t *testing.T, r *rig) {
 		leader, first, second := r.roles()

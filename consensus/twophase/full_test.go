@@ -41,7 +41,7 @@ func TestARunThatCannotCampaignWarnsAndKeepsTrying(t *testing.T) {
 }
 
 func TestARepeatIsRecognizedWhenAFullClusterRefusesItsDecision(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, 1, func(t *testing.T, r *rig) {
 		n, ctx, large := r.Node(0), t.Context(), make([]byte, 900_000)

@@ -105,7 +105,7 @@ func TestARepeatThatFailsBeforeTheDecisionIsAConflict(t *testing.T) {
 }
 
 func TestLeaveWaitsForTransactionsAndRefusesNewOnes(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inBubble(t, 3, func(t *testing.T, r *rig) {
 		leader, leaver, _ := r.roles()

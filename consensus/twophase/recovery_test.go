@@ -83,7 +83,7 @@ func TestABranchPreparedAfterItsRollbackIsRolledBack(t *testing.T) {
 }
 
 func TestABrokenParticipantDelaysNoOtherAndKeepsTheRecord(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	var count atomic.Int64
 	for name, broken := range map[string]func(context.Context) error{

@@ -30,7 +30,7 @@ func TestTheCertificateOfAClientGivesItsNameAndItsRole(t *testing.T) {
 }
 
 func TestOnlyAClientsNewerScheduleTicksUntilTheClientHasGone(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	inCluster(t, func(t *testing.T, _ context.Context, c *nodetest.Cluster) {
 		register := func(n *node.Node, every time.Duration) *atomic.Int32 {

@@ -426,7 +426,7 @@ func TestSessionsAreResumedAndTheOthersOfTheirNodeLiveOn(t *testing.T) {
 }
 
 func TestARelayedRequestHasItsCallersPermissions(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, relaysAuthorize := range map[string]bool{"relays with Authorize": true, "relays without": false} {
 		t.Run(name, func(t *testing.T) {

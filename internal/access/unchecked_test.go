@@ -43,7 +43,7 @@ var policyOnOneVoter = nodetest.Configure(func(i int, c *node.Config) {
 })
 
 func TestANodeWithoutThePolicySharesTasksOnlyWithVoters(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {

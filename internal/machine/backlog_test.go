@@ -334,7 +334,7 @@ func (c *bulk) lead() bool {
 }
 
 func TestNoEntryChangesMoreThanAFewSlices(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	const slice, n = 10, 600
 	for _, event := range massEvents {
 		t.Run(event.name, func(t *testing.T) {

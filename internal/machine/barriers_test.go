@@ -39,7 +39,7 @@ func (w *variedWorkload) upgrade() {
 // Each entry is applied under a new view and under an older one, and also by a machine that was just
 // restored from a snapshot.
 func TestVariedWorkloadsCallEveryWriteBarrier(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	forEachWorkload(t, func(t *testing.T, w *variedWorkload) {
 		upgradeAt := drawOne(w.chance, 0, 0, 0, *workloadRounds/4)
 		for round := range *workloadRounds {
@@ -73,7 +73,7 @@ func (w *variedWorkload) applyBesideRestored(entry []byte) {
 // A voter runs queries and encodes views under a read lock. The race detector also finds the writes that
 // do not show in a snapshot.
 func TestVariedWorkloadsAreReadWithoutWrites(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	forEachWorkload(t, func(t *testing.T, w *variedWorkload) {
 		w.upgrade()
 		w.m.limit.Events = 5

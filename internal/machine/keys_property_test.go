@@ -26,7 +26,7 @@ import (
 // a number appended twice, Last on each change; in a scan between whose pages something
 // changes: what was deleted, what was changed, a directory that is empty now.
 func TestAnyHistoryOfKeysIsThatOfAMap(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := &shadow{m: drawMachine(t), rev: 1, keys: map[string]shadowKey{}, seqs: map[command.SessionID]uint64{}, appended: map[string]int{}}
 		w.open(t)

@@ -21,7 +21,7 @@ import (
 // several locks granted when only one of them is free, a line that stands still after the
 // first in it has left, an ending hold freed at once.
 func TestAnyMixOfHoldsKeepsTheLaw(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := &mixer{witness: newWitness(t), ends: map[command.HoldRef]uint64{}}
 		t.Repeat(map[string]func(*rapid.T){

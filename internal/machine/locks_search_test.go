@@ -13,7 +13,7 @@ import (
 // both that took seconds, in which no replica applied anything. Now the bound on what one search
 // looks at is far enough for the circle behind them.
 func TestManyHoldersAreSearchedOnce(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for what, c := range map[string]struct{ held, wanted command.Acquire }{
 		"lock":      {command.Acquire{Space: command.SpaceLock, Name: "x", Shared: true}, command.Acquire{Space: command.SpaceLock, Name: "x"}},
 		"semaphore": {command.Acquire{Space: command.SpaceSemaphore, Name: "x", Permits: 1, Limit: 4000}, command.Acquire{Space: command.SpaceSemaphore, Name: "x", Permits: 1, Limit: 4000}},

@@ -205,7 +205,7 @@ func TestNoDeadLetterIsDroppedForMemory(t *testing.T) {
 }
 
 func TestABackupIsRestoredOnlyIfItsStateFits(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	full := newBulk(t, command.Bounds{Memory: testMemory})
 	require.False(t, full.m.boundUsage()[0].Full)
 	full.fill("counters")

@@ -279,7 +279,7 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 }
 
 func TestTheLastCorrectionThatARecordCanCountIsAppliedAndTheNextIsNot(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	r := newTimedRig(t, version.Second)
 	for range math.MaxUint16 - 1 {
 		r.m.tasks.CorrectClock(0, 0, 0) // it covers no task
@@ -317,7 +317,7 @@ func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
 }
 
 func TestNoWallClockEndsALeaseOrLeavesATickDue(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 10 {
 		r := newTimedRig(t, version.Second)

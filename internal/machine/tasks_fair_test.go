@@ -49,7 +49,7 @@ func (c *chance) crowd(body any) {
 // Random task commands from version 2 on keep the invariants, and a snapshot loses no turn, declined
 // reader or declaration.
 func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	ops := []command.Op{command.OpSubmit, command.OpSubmit, command.OpWant, command.OpWant, command.OpFinish, command.OpFinish, command.OpFinish, command.OpKeepAlive, command.OpKeepAlive, command.OpQueue, command.OpRunNow, command.OpCancelTask, command.OpSweep, command.OpOpenSession, command.OpExpire}
 	var rounds, capped, declined int
 	for seed := range uint64(4) {
@@ -91,7 +91,7 @@ func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 }
 
 func TestATenantWith100000TasksDelaysAnotherByOneTurn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	m := New()
 	m.migrate(version.Second, 0, 0)
 	var id command.SessionID

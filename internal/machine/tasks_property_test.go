@@ -22,7 +22,7 @@ import (
 // counted down, an attempt given back after a loss, a worker left in the ring by
 // ended, a second suspect for one session, no new look at a queue whose cap is free.
 func TestAnyHistoryOfTasksKeepsTheLaw(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := &clerk{m: drawMachine(t), known: map[command.TaskID]*clerkTask{}, want: map[command.SessionID]uint64{}, seqs: map[command.SessionID]uint64{}}
 		for _, begin := range []func(*rapid.T){w.open, w.open, w.submit, w.submit, w.wish, w.wish} {

@@ -15,7 +15,7 @@ import (
 // for at once: labels, dependencies, a pace, pauses, schedules, sweeps, checkpoints. The
 // invariants hold after each command, also of the state that a snapshot brings back.
 func TestAnyUseOfAQueueKeepsItsInvariants(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	rapid.Check(t, func(t *rapid.T) {
 		u := &user{m: drawMachine(t)}
 		u.open(t)

@@ -59,7 +59,7 @@ func (c *chance) applyUnwatched() {
 }
 
 func TestAViewKeepsItsStateWhileEntriesAreApplied(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for seed := range uint64(12) {
 		c := newChance(t, seed)
 		var older *codec.View
@@ -164,7 +164,7 @@ var largeTables = []struct {
 func tableName(i int) string { return fmt.Sprintf("key/%012x", uint32(i)*2654435761) }
 
 func TestAViewOfALargeTableHoldsTheLockOnlyForSlices(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	const n = 4 * sliceRecords
 	for _, large := range largeTables {
 		t.Run(large.name, func(t *testing.T) {

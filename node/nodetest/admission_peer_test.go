@@ -85,7 +85,7 @@ func offerTasks(t *testing.T, c *nodetest.Cluster) {
 }
 
 func TestQueuesDoNotTalkToAPeerThatIsNotKnownToBeInTheCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for name, genesis := range map[string]func(*testing.T, *nodetest.Cluster) *[]byte{
 		"no cluster":      func(*testing.T, *nodetest.Cluster) *[]byte { return nil },
 		"another cluster": func(t *testing.T, c *nodetest.Cluster) *[]byte { return genesisAt(t, c, 3) },

@@ -109,7 +109,7 @@ func requireTasksStayHome(t *testing.T, c *nodetest.Cluster, groups ...[]int) {
 }
 
 func TestARestartedNodeIsNeverAMemberOfAnotherCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := twoClusters(t)
@@ -125,7 +125,7 @@ func TestARestartedNodeIsNeverAMemberOfAnotherCluster(t *testing.T) {
 }
 
 func TestANewNodeWithSeedsInTwoClustersEndsUpInExactlyOne(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := twoClusters(t)

@@ -19,7 +19,7 @@ import (
 // A disk that says synced and is not loses what its node has acknowledged. The leader,
 // which counts on it, finds that out.
 func TestRF03_AFollowerWhoseDiskLiedStopsToVoteAndTheHostLives(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -185,7 +185,7 @@ func TestRF20_NodesStartWithLogsThatAreFullToTheLastByte(t *testing.T) {
 }
 
 func TestRF26_LocksThroughANodeWithAHungDiskAreTakenAndKept(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

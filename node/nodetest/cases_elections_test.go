@@ -109,7 +109,7 @@ func TestEL01_AnOldEntryMakesNobodyLeaderAgain(t *testing.T) {
 // A Campaign here follows no history that could be compacted: it fails by its context, before,
 // while and after its entry is written, and by the loss of its answer.
 func TestEL04_AFailedCampaignLeavesNoOrphan(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond}))
@@ -212,7 +212,7 @@ func TestEL06_AFailedRenewalStopsTheWork(t *testing.T) {
 }
 
 func TestEL07_BeliefEndsBeforeTheResignationIsSent(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(clients))

@@ -241,7 +241,7 @@ func TestLK07_ACancelledAcquireKeepsNothing(t *testing.T) {
 }
 
 func TestLK10_TheHolderIsGoneAndTheLockLivesOn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		m, rival := c.Node(0).Mutex("k"), c.Node(1).Mutex("k")

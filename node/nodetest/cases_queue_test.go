@@ -306,7 +306,7 @@ func TestQU07_AnAcknowledgedTaskIsNeverRescued(t *testing.T) {
 }
 
 func TestQU08_APoisonTaskEndsAmongTheDeadAndNotItsWorkers(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
@@ -357,7 +357,7 @@ func TestQU08_APoisonTaskEndsAmongTheDeadAndNotItsWorkers(t *testing.T) {
 }
 
 func TestQU09_AScheduledTaskIsNotHandedOutBeforeItsTime(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))

@@ -69,7 +69,7 @@ func TestRF02_AReconnectedFollowerForcesNoElection(t *testing.T) {
 }
 
 func TestRF08_AFreshLeaderAnswersNoReadFromThePast(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -90,7 +90,7 @@ func TestRF08_AFreshLeaderAnswersNoReadFromThePast(t *testing.T) {
 }
 
 func TestRF15_WhatWasJustMadeIsThereWhenAllAreKilled(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -145,7 +145,7 @@ func TestRF31_TwoVotersThatSwapTheirAddressesStayWhoTheyAre(t *testing.T) {
 }
 
 func TestLS03_ARestartOfAllVotersRestartsNoLease(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 6 * time.Second

@@ -67,7 +67,7 @@ func TestLK12_ACutHolderStopsBelievingBeforeTheNextIsGranted(t *testing.T) {
 }
 
 func TestLK13_ATimedOutWaiterBlocksNobody(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, heals := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestLK13_ATimedOutWaiterBlocksNobody(t *testing.T) {
 
 // The answer of the release is lost, then the request itself.
 func TestLK14_AReleaseWhoseResultIsNotKnownIsRepeated(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = time.Minute }))

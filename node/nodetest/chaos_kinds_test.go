@@ -57,7 +57,7 @@ func oneChaosFault(t *testing.T, kind nodetest.FaultKind) (nodetest.Schedule, no
 }
 
 func TestChaosRestartsThePlannedNodesAndOnlyLeaveFreesTheirLocks(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, kind := range []nodetest.FaultKind{nodetest.FaultCrash, nodetest.FaultCrashAll, nodetest.FaultLeave} {
 		t.Run(string(kind), func(t *testing.T) {

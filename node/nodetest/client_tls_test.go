@@ -15,7 +15,7 @@ import (
 
 // A web server that is started with the whole configuration of a worker has its certificate.
 func TestAClientWithTheCertificateOfAMemberDoesNotKeepItFromRestarting(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		corp := newAuthority(t)

@@ -199,7 +199,7 @@ func TestATaskThatCrashesByItselfStillDiesAlone(t *testing.T) {
 }
 
 func TestATaskThatFirstCrashesItsBorrowerDiesAlone(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		// The first tasks to be borrowed take memory from then on. Payloads are milliseconds.
@@ -232,7 +232,7 @@ func TestATaskThatFirstCrashesItsBorrowerDiesAlone(t *testing.T) {
 }
 
 func TestTheThirdSharedCrashIsReportedWithItsRemedy(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	loops := []*crashLoop{{mode: workqueue.Volatile}}
 	for level := version.First; level <= version.Newest; level++ {
@@ -261,7 +261,7 @@ func TestTheThirdSharedCrashIsReportedWithItsRemedy(t *testing.T) {
 }
 
 func TestPartitionsAreNotReportedAsCrashes(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, f := range []*crashLoop{{}, {mode: workqueue.Volatile}} {
 		synctest.Test(t, func(t *testing.T) {

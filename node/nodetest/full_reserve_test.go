@@ -130,6 +130,7 @@ func (r *reserveRig) writes() map[string]func(ctx context.Context, name string) 
 }
 
 func TestAFanOutThatHasFilledTheMemoryDrainsWhateverItsTasksWrite(t *testing.T) {
+	testsize.Large(t)
 	withReserveRig(t, func(_ *testing.T, r *reserveRig) {
 		for name, write := range r.writes() {
 			q := r.queue(name, 0)
@@ -141,6 +142,7 @@ func TestAFanOutThatHasFilledTheMemoryDrainsWhateverItsTasksWrite(t *testing.T) 
 }
 
 func TestDeferredTasksHoldBackOnlyOtherDeferredTasks(t *testing.T) {
+	testsize.Large(t)
 	withReserveRig(t, func(t *testing.T, r *reserveRig) {
 		render, mail := r.queue("render", 0), r.queue("mail", 0)
 		reminder, err := mail.Submit(t.Context(), make([]byte, 100_000), workqueue.Delay(24*time.Hour))
@@ -195,6 +197,7 @@ func TestNoKindOfWriteOrWorkerPaysAnAttemptForAUsedUpReserve(t *testing.T) {
 }
 
 func TestAFanOutLargerThanTheMemoryKeepsItsCursor(t *testing.T) {
+	testsize.Large(t)
 	withReserveRig(t, func(t *testing.T, r *reserveRig) {
 		campaigns, mail := r.queue("campaigns", 1), r.queue("mail", 0)
 		r.handle(mail, func(ctx context.Context, _ *bytesTask) error { return workFor(ctx, time.Second) })
@@ -220,6 +223,7 @@ func TestAFanOutLargerThanTheMemoryKeepsItsCursor(t *testing.T) {
 }
 
 func TestARefusedCheckpointAndAnOmittedErrorAreShown(t *testing.T) {
+	testsize.Large(t)
 	withReserveRig(t, func(t *testing.T, r *reserveRig) {
 		const tasks = 700
 		q := r.queue("jobs", tasks)

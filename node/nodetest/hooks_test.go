@@ -158,7 +158,7 @@ func useHookedAPI(t *testing.T, wg *sync.WaitGroup, n *node.Node) {
 }
 
 func TestUnderFaultsEveryBeginningHasOneEnd(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		seed := rand.Uint64()

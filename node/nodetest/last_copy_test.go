@@ -85,7 +85,7 @@ func awaitReplacedLog(t *testing.T, c *nodetest.Cluster, voter, standby int) {
 }
 
 func TestARemovedMemberKeepsItsLogUntilANewOneHasCaughtUp(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, voter, standby := removedStandby(t, 0)
@@ -131,7 +131,7 @@ func TestAnOldLogIsDeletedEarlyIfTheNewOneNeedsItsSpace(t *testing.T) {
 }
 
 func TestTheReplicaProbeDoesNotRestartAClusterIntoAnEmptyOne(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	const marker = "makes the machine panic"
 	for _, survivors := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

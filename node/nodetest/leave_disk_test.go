@@ -17,7 +17,7 @@ import (
 )
 
 func TestLeaveReturnsAtItsDeadlineOnAHungDisk(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const timeout = 20 * time.Second
 	for name, test := range map[string]struct {

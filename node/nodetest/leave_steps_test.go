@@ -77,7 +77,7 @@ func heldLocks(t *testing.T, n *node.Node, names ...string) []string {
 }
 
 func TestATaskThatLeaveInterruptsPaysNothing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		ctx    func(*testing.T) context.Context
@@ -144,7 +144,7 @@ func TestATaskThatLeaveInterruptsPaysNothing(t *testing.T) {
 }
 
 func TestFunctionsThatIgnoreLeaveKeepOnlyWhatTheyHold(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, budget := range map[string]time.Duration{"a deadline": 6 * time.Second, "no deadline": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -242,7 +242,7 @@ func useEverything(ctx context.Context, n *node.Node) error {
 }
 
 func TestWhatLeaveWaitsForCanUseTheWholeAPI(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T, n *node.Node, used chan<- error){
 		"a handler": func(t *testing.T, n *node.Node, used chan<- error) {
@@ -402,7 +402,7 @@ func TestLeaveWithoutAQuorumDoesNotWaitForItsDeadline(t *testing.T) {
 }
 
 func TestStoppingAllNodesAtOnceCostsARunningTaskNothing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

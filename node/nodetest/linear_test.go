@@ -253,7 +253,7 @@ func (x *contest) lockTurn(mutex func(string) *lock.Mutex, rng *rand.Rand) {
 // Seen to fail: with sessions whose owners believe for three TTLs, and with an Unlock that is
 // acknowledged before it is sent.
 func TestMutexesAreLinearizable(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	log := contend(t, 1, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		x.lockTurn(n.Mutex, rng)

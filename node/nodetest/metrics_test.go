@@ -57,7 +57,7 @@ func withEveryRole(t *testing.T, test func(t *testing.T, r *healthRig, roles []*
 }
 
 func TestLockMetricsCountTheCallsOfEachKindOfNode(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	withEveryRole(t, func(t *testing.T, _ *healthRig, roles []*node.Node) {
 		for _, n := range roles {
@@ -119,7 +119,7 @@ func TestAnOutageShowsInTheMetricsOfEachKindOfNode(t *testing.T) {
 
 // The candidate has the only session, so after its crash the cluster writes no entries.
 func TestAVacancyGrowsOnAnIdleCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3), nodetest.Configure(short), nodetest.Configure(func(i int, cfg *node.Config) { cfg.NonVoter = i > 2 }))

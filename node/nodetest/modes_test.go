@@ -21,7 +21,7 @@ import (
 
 // Whichever of the two nodes submits, the task waits: the one with the durable queue says why, once.
 func TestNodesThatOpenAQueueInTwoModesSaySo(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, submits := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestNodesThatOpenAQueueInTwoModesSaySo(t *testing.T) {
 
 // Clusters that were founded apart, with one secret, meet each other, and share nothing.
 func TestClustersFoundedApartShareNoTasks(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes

@@ -16,7 +16,7 @@ import (
 
 // What is said at node.Pace, at its limit.
 func TestEachPaceBearsTheWayThatItPromises(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for pace, way := range map[node.Pace]time.Duration{
 		node.Fast: 75 * time.Millisecond, node.LAN: 300 * time.Millisecond, node.WAN: 600 * time.Millisecond,

@@ -21,7 +21,7 @@ import (
 )
 
 func TestTheDataOutlivesACommandThatPanicsOnEveryReplica(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	const marker, keys = "makes the machine panic", 100
 	fixBug := bugtest.Inject(marker)
 	defer fixBug()

@@ -55,7 +55,7 @@ func TestExpiredVolatileTasksDoNotDisplaceAFailure(t *testing.T) {
 }
 
 func TestLeaveDoesNotExpireTheTaskOfAHandlerThatIgnoresIt(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, cfg := range []workqueue.Config{{}, {Concurrency: 1}} { // handed back, and left to its lease
 		synctest.Test(t, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestTheLatestSettingsOutlastAPartitionOfEitherProcess(t *testing.T) {
 }
 
 func TestSettingsFromBeforeAnUpgradeKeepTheirOrder(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 3)

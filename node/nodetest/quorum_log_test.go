@@ -39,7 +39,7 @@ func (n *notes) String() string {
 
 // Who waits with a context that never ends learns from the log why, once, and who is missing.
 func TestTheLogSaysWhyCallsWait(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
@@ -232,7 +232,7 @@ func TestTheLogTellsOfATaskWhoseHandlerIsDeaf(t *testing.T) {
 
 // Not even level Info said who leads.
 func TestTheLogSaysWhoLeadsOnceAChange(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes

@@ -134,7 +134,7 @@ func TestAnotherNodesFailureMakesNobodyUnready(t *testing.T) {
 }
 
 func TestAReadyNodeKnowsTheCurrentVoters(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5)

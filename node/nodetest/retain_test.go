@@ -97,7 +97,7 @@ func TestRetainedLocksStayExclusiveFencedAndOrderedUnderChaos(t *testing.T) {
 }
 
 func TestRetentionBeginsWithClusterVersionThreeAndShowsInListingsAndMetrics(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{3, 3, 2})

@@ -163,7 +163,7 @@ func TestAnElectionTellsItsLeadersAndTheTimeWithoutOne(t *testing.T) {
 }
 
 func TestAReportSumsUpANodeAndItsCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, c *node.Config) { c.NonVoter, c.Expect = i == 3, 3 }))

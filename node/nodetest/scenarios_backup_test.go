@@ -206,7 +206,7 @@ func TestARestoreGoesOnWhenItsLeaderDiesAndWhenItsNodeIsCutOffForLong(t *testing
 }
 
 func TestARestoreThatIsGivenUpOrOvertakenChangesNothing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

@@ -16,7 +16,7 @@ import (
 
 // Whoever has lost a lock learns that, and waits for nobody: his node may be cut off for long.
 func TestWhoHasLostALockWaitsForNobody(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))

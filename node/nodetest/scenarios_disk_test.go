@@ -91,7 +91,7 @@ func TestALeaderWithAHungDiskIsReplacedAndComesBack(t *testing.T) {
 
 // RF-26: reads that are under way when the disk of their voter hangs move on.
 func TestReadsThroughAVoterWithAHungDiskMoveOn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

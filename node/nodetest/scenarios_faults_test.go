@@ -154,7 +154,7 @@ func TestAFullDiskDelaysTheFoundingAndNoMore(t *testing.T) {
 
 // What a start writes first is its number: without it there is no start.
 func TestAStartOnADiskThatCannotBeWrittenSaysSo(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, cause := range []syscall.Errno{syscall.EROFS, syscall.ENOSPC, syscall.EIO, syscall.EACCES} {
 		synctest.Test(t, func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestSlowDisksCauseNoElections(t *testing.T) {
 // Nothing but the speed hangs on how far the nodes are from each other: here as far as
 // Europe from Australia, at the pace for one site.
 func TestNodesThatAreFarFromEachOtherReadAndLock(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))

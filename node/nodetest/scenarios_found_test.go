@@ -66,7 +66,7 @@ func TestFiveNodesThatMeetBadlyFoundOneCluster(t *testing.T) {
 
 // Protocol 7a: two late nodes of the founders' configuration, cut off, found nothing.
 func TestLateNodesOfTheSameConfigurationFoundNothing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 5, nodetest.Configure(func(_ int, c *node.Config) { c.Expect = 3 }))
@@ -99,7 +99,7 @@ func TestLateNodesOfTheSameConfigurationFoundNothing(t *testing.T) {
 
 // P12, RF-31: all addresses are new after a restart.
 func TestAClusterRestartsAtNewAddresses(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -179,7 +179,7 @@ func TestAWipedVoterComesBackWithoutItsVote(t *testing.T) {
 
 // A node of one cluster that is told to join another one says so, and does not wait for ever.
 func TestADirectoryOfAnotherClusterIsNamed(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(func(i int, cfg *node.Config) {
@@ -201,7 +201,7 @@ func TestADirectoryOfAnotherClusterIsNamed(t *testing.T) {
 // A node that is misconfigured stands in the Join of all others. While they have no quorum that is no
 // reason for theirs to be refused.
 func TestWhoIsInTheClusterIsNotRefusedByAStranger(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {

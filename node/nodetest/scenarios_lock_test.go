@@ -24,7 +24,7 @@ func short(_ int, c *node.Config) { c.SessionTTL = 3 * time.Second }
 
 // LS-03, LS-04: a cut leader every two seconds.
 func TestFlappingLeadersFreeDeadSessionsAndKeepLiveOnes(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(i int, cfg *node.Config) {

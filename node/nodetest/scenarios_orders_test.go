@@ -98,7 +98,7 @@ func TestAnOrderToANewLeaderIsNotRefusedForThat(t *testing.T) {
 
 // On a busy host a healthy node misses some heartbeats, or is slow to answer a new leader.
 func TestAnOrderWaitsForANodeThatIsBrieflySilent(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const standby = 3
 	for name, order := range map[string]func(t *testing.T, c *nodetest.Cluster, leader, follower int) error{
@@ -131,7 +131,7 @@ func TestAnOrderWaitsForANodeThatIsBrieflySilent(t *testing.T) {
 }
 
 func TestAnOrderThatNeedsADeadNodeIsRefusedWithinSeconds(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		order  func(*node.Admin, context.Context, string) error

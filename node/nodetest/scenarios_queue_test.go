@@ -138,7 +138,7 @@ func TestAPoisonTaskHarmsNobodyElse(t *testing.T) {
 
 // The submitter is cut off while it submits, the workers go on.
 func TestSubmitsAcrossAPartitionRunAsOftenAsTheySay(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))

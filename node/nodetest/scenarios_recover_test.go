@@ -29,7 +29,7 @@ func recovered(t *testing.T, disk vfs.FS, dir string, w io.Writer) (node.Recover
 // Three of five voters and their disks are gone. One survivor was cut off for a while and lacks
 // what came last; the other one leads the way into a new cluster.
 func TestWhatTheMajorityLostIsRecoveredFromTheSurvivors(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(_ int, c *node.Config) { c.Voters = 5 }), nodetest.Retain(100, 0, 0, 0))

@@ -63,7 +63,7 @@ func (d *diary) of(what string) []run {
 }
 
 func TestTasksGoWhereTheirLabelsAre(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {

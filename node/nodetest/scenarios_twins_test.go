@@ -17,7 +17,7 @@ import (
 // P4, protocol 2: a process of a copied name on another machine proves nothing about
 // the death of the first, which is cut off here and believes in its lock.
 func TestATwinDoesNotFreeWhatALivingHolderBelievesIn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(i int, cfg *node.Config) {

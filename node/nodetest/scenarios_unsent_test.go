@@ -112,7 +112,7 @@ func TestAFunctionThatHasFailedDoesNotSucceedByARetry(t *testing.T) {
 }
 
 func TestTheRetryOfAPurgeDoesTheRest(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := answeredLate(t)

@@ -125,7 +125,7 @@ func remove(t *testing.T, disk *vfs.Mem, dir, suffix string) {
 
 // 9.4, protocol 14: a wiped directory comes back under a new raft id, and votes again.
 func TestAWipedVoterVotesAgainUnderANewId(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -185,7 +185,7 @@ func TestLK03_ALockOutlivesAllDisksThatItWasTakenOn(t *testing.T) {
 
 // LS-02: the voters change, the leader among them, and no session notices.
 func TestLS02_SessionsOutliveTheReplacementOfVotersAndLeader(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
@@ -313,7 +313,7 @@ func TestANodeWithoutADirectoryGetsNoSeatBesideDisks(t *testing.T) {
 // In memory a restart is a new node: its old id is gone with the process and its seat
 // goes to the new one at once, so that restarts one by one cost nothing (protocol 30).
 func TestVotersInMemoryRestartOneByOne(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Dir = "" }))
@@ -401,7 +401,7 @@ func TestAnAddressChangesAndTheSeatStays(t *testing.T) {
 // Who has left and comes back stands by again, in the same office of the same leader: a
 // rolling restart must not use the standbys up.
 func TestWhoComesBackFromALeaveTakesASeatAgain(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3))

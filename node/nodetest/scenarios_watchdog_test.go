@@ -100,7 +100,7 @@ func TestALeaderWithAHungDiskThatIsReadFromFallsSilent(t *testing.T) {
 // Overview, decision 21: 500 ms without an answer of the disk, then one transfer. An
 // election timeout is not waited for, unless the transfer fails.
 func TestALeaderWithAHungDiskGivesItsOfficeAway(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

@@ -195,7 +195,7 @@ func TestOnlyTheDefaultTimeoutOfACheckAllowsForDelay(t *testing.T) {
 }
 
 func TestNodesLeaveAndReturnWhileAllAreLate(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newLoadedCluster(t, 3)

@@ -39,7 +39,7 @@ func TestOnlyTheReplicaProbeFailsWhenAReplicaHasStopped(t *testing.T) {
 }
 
 func TestAStandbyIsReportedAsMissingUntilItsShortageEnds(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := newHandshake(t)

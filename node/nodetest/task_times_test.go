@@ -16,7 +16,7 @@ import (
 )
 
 func TestALostQuorumMovesNoTimeOfATask(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

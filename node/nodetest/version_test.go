@@ -180,7 +180,7 @@ func TestAnUpgradedClusterFinalizesAfterTheWait(t *testing.T) {
 }
 
 func TestTheDefaultWaitIsTenMinutes(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := upgrading{nodetest.Empty(t, 1), t, 1}
@@ -194,7 +194,7 @@ func TestTheDefaultWaitIsTenMinutes(t *testing.T) {
 }
 
 func TestARollbackStartsTheWaitAgain(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 2, 2, 1})

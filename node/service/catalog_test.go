@@ -179,7 +179,7 @@ func TestMalformedRecordsAreIgnored(t *testing.T) {
 }
 
 func TestSteadyInstancesWriteNothingAndADeletedRecordReturns(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)

@@ -47,7 +47,7 @@ func TestADeadNodeIsVetoedAndThenDeleted(t *testing.T) {
 }
 
 func TestTheRecordOfARestartedNodeIsVetoedUntilItRegistersAgain(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, catalogs := oneEach(t, 3)

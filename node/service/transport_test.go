@@ -119,7 +119,7 @@ func TestTLSVerifiesTheLogicalName(t *testing.T) {
 }
 
 func TestARollingRestartLosesNoRequest(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	cluster := nodetest.New(t, 3)
 	caller := open(t, cluster.Node(0))
 	client := clientOf(t, caller, nil)

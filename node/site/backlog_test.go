@@ -18,7 +18,7 @@ import (
 )
 
 func TestALockInAnotherSiteOutlastsBulkDataInBothDirections(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, site.Export{Write: []string{site.All}})

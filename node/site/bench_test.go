@@ -32,7 +32,7 @@ func distant(t testing.TB, f *sitetest.Federation) (fra, nyc *sitetest.Site, rem
 }
 
 func TestAWarmCallTakesOneRoundTrip(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, _, remote := distant(t, sitetest.New(t))
@@ -56,7 +56,7 @@ func TestAWarmCallTakesOneRoundTrip(t *testing.T) {
 var crashes = flag.Int("crashes", 1, "how many gateways TestADeadGatewayIsReplacedWithinThreeSeconds crashes on each side")
 
 func TestADeadGatewayIsReplacedWithinThreeSeconds(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fra, nyc, remote := distant(t, sitetest.New(t))
@@ -107,7 +107,7 @@ func BenchmarkRemoteWrite(b *testing.B) {
 
 // In fake time only the protocol limits the rate: windows, batches and congestion control.
 func TestManyCallersShareEachRoundTrip(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, _, remote := pair(sitetest.New(t), sitetest.Everything)

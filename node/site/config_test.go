@@ -150,7 +150,7 @@ func TestTheSecretOfOneNetworkDoesNotOpenTheOther(t *testing.T) {
 }
 
 func TestASiteHasAtMostEightGateways(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra := f.Add("fra", site.MaxGateways+1, site.MaxGateways, site.Export{})

@@ -27,7 +27,7 @@ func nearestOrders(t *testing.T, c *service.Catalog) (addrs []string) {
 }
 
 func TestASiteWithoutAQuorumComesLastAndOffersOnlyLiveInstances(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, sfo := f.Add("fra", 2, 1, site.Export{}), f.Add("nyc", 3, 1, sitetest.Everything), f.Add("sfo", 1, 1, sitetest.Everything)
@@ -54,7 +54,7 @@ func TestASiteWithoutAQuorumComesLastAndOffersOnlyLiveInstances(t *testing.T) {
 }
 
 func TestTheFirstLookupFailsOverWithoutAQuorumAtHome(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		threeVoters := nodetest.Configure(func(i int, c *node.Config) {

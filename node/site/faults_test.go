@@ -32,7 +32,7 @@ func reaches(t testing.TB, s *site.Sites, name string) bool {
 }
 
 func TestACutLeavesLocalLatencyUnchanged(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc := f.Add("fra", 3, 2, sitetest.Everything), f.Add("nyc", 1, 1, sitetest.Everything)

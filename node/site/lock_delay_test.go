@@ -18,7 +18,7 @@ import (
 // A site's clock stands still without a quorum, so it keeps the sessions that have expired for
 // their remote owner, and would accept a release.
 func TestUnlockingALostLockInAnotherSiteDoesNotSkipItsDelay(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		const delay = 30 * time.Second

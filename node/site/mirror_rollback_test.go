@@ -56,7 +56,7 @@ func (m *mirrored) compact() {
 }
 
 func TestAMirrorKeepsItsCopyFromARolledBackSource(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, meanwhile := range map[string]func(m *mirrored){
 		"behind":                         func(*mirrored) {},
@@ -83,7 +83,7 @@ func TestAMirrorKeepsItsCopyFromARolledBackSource(t *testing.T) {
 }
 
 func TestAMirrorContinuesOnceARolledBackSourceHasItsDataAgain(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, restore := range map[string]bool{"the current disk": false, "a restore": true} {
 		t.Run(name, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestAMirrorContinuesOnceARolledBackSourceHasItsDataAgain(t *testing.T) {
 }
 
 func TestAMirrorFollowsARestartedSourceThatHasLostNoneOfItsKeys(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		m := newMirrored(t, f, 1)

@@ -107,7 +107,7 @@ func (m *mirrored) downgradeCursor() {
 }
 
 func TestAMirrorRefusesANewClusterThatMayLackItsData(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, replace := range map[string]func(m *mirrored){
 		"tokens from the clock": func(m *mirrored) {
@@ -197,7 +197,7 @@ func TestAMirrorWithTheCursorOfAReleaseFollowsOnlyEqualValues(t *testing.T) {
 }
 
 func TestAMirrorFollowsAReformedSourceOnlyIfItsStateSurvived(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, survives := range map[string]bool{"whole": true, "without the last put": false} {
 		t.Run(name, func(t *testing.T) {

@@ -107,7 +107,7 @@ func TestAMirrorIsReadableDuringACutAndCatchesUp(t *testing.T) {
 }
 
 func TestAnotherNodeContinuesAMirrorAndEachChangeIsCopiedOnce(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc := f.Add("fra", 3, 3, site.Export{}), f.Add("nyc", 1, 1, exportSource)

@@ -57,7 +57,7 @@ func TestListsComeInPagesThatMissNothing(t *testing.T) {
 }
 
 func TestWithoutAQuorumPagesShowWhatTheNodeKnows(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster, ctx := nodetest.New(t, 3), t.Context()

@@ -21,7 +21,7 @@ import (
 // recorder ends with its node.
 
 func TestTheRecorderRunsOnlyWhileItIsWanted(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.New(t, 1).Node(0)

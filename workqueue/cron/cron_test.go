@@ -56,7 +56,7 @@ func TestSchedulesFindTheirTicks(t *testing.T) {
 
 // A day has one tick at a fixed time, whatever the clocks do.
 func TestEachDayHasItsTick(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, name := range []string{"Europe/Berlin", "America/Santiago", "Australia/Lord_Howe", "Africa/Casablanca", "Asia/Kathmandu", "UTC"} {
 		zone, err := time.LoadLocation(name)
 		require.NoError(t, err)

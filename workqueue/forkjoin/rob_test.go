@@ -12,7 +12,7 @@ import (
 // A ring that is empty has no room yet for what a thief is still copying out of it: who robs
 // somebody at that moment must keep all the same what it has taken.
 func TestWhatWasStolenIsKeptWhileAThiefEmptiesTheRing(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	const all = ringSize - 24
 	p := &Pool{}
 	run := &run{}

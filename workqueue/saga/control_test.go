@@ -208,7 +208,7 @@ func crashingCluster(t *testing.T, letters string, crashes func(step string, cra
 }
 
 func TestAStepThatKillsItsNodesMakesTheRunStuck(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, run := crashingCluster(t, "abc", func(step string, _ int) bool { return step == "b" })
@@ -223,7 +223,7 @@ func TestAStepThatKillsItsNodesMakesTheRunStuck(t *testing.T) {
 }
 
 func TestOneCrashInEachStepDoesNotMakeTheRunStuck(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, run := crashingCluster(t, "abcde", func(_ string, before int) bool { return before == 0 })

@@ -245,7 +245,7 @@ func TestTheTrialsCoverEveryPoint(t *testing.T) {
 
 // The stall fails if a commit has no IfRev: the late write would reopen the run.
 func TestAFaultBeforeOrAfterAnyWriteOrCallConservesMoney(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, kind := range []faultKind{crash, stall, lose} {
 		t.Run(string(kind), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 )
 
 func TestARunEndsAsItsStepsDecide(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	refuse, down := returns(saga.Fail(errors.New("refused"))), returns(errDown)
 	once := func(_ context.Context, c saga.Call, _ *string) error {
 		if c.Attempt == 1 {

@@ -50,7 +50,7 @@ func (f *fleet) leaveWithin(d time.Duration) error {
 }
 
 func TestAHandOverLetsRequestsFinishAndNewOnesWait(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for name, handOver := range map[string]func(f *fleet) error{
 		"leave":  func(f *fleet) error { return f.leaveWithin(20 * time.Second) },
 		"resize": func(f *fleet) error { return f.groups[0].Resize(f.Context(), 4) },
@@ -74,7 +74,7 @@ func TestAHandOverLetsRequestsFinishAndNewOnesWait(t *testing.T) {
 }
 
 func TestARequestThatNeverEndsDelaysAMoveForALimitedTime(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for path, limit := range map[string]time.Duration{"/1h": 30 * time.Second, "/1h?text/plain": 4 * time.Second, "/1h?text/event-stream": time.Second} {
 		t.Run(limit.String(), func(t *testing.T) {
 			inFleet(t, 2, oneShard, func(f *fleet) {

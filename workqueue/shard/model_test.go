@@ -32,7 +32,7 @@ const modelShards = 8
 // TestModel checks the promises of docs/guides/shards.md from outside, under random options, actions and faults.
 // A seed fixes those, but not the order of goroutines, so a failure may need -count to appear again.
 func TestModel(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for seed := *modelFirst; seed < *modelFirst+*modelSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -101,7 +101,7 @@ func TestWhatAnAttemptMayHaveDoneIsNeverForgotten(t *testing.T) {
 
 // What a Retry asks for may have happened, whatever this node says to the question.
 func TestARetryThatIsRefusedHereLeavesTheOutcomeUnknown(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cl, stop := lonely(t)

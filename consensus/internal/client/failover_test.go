@@ -52,7 +52,7 @@ func failover(t *testing.T, round int, prepare func(*enginetest.Node)) (voter, o
 }
 
 func TestANodeWithoutAReplicaWritesAgainAsSoonAsAVoterDoes(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	var voters, outsiders []time.Duration
 	for round := range *failovers {
@@ -70,7 +70,7 @@ func TestANodeWithoutAReplicaWritesAgainAsSoonAsAVoterDoes(t *testing.T) {
 }
 
 func TestVotersOfTheFirstReleaseArePolledForTheNextLeader(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for round := range *failovers {
 		voter, outsider := failover(t, round, func(n *enginetest.Node) {

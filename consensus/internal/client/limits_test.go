@@ -18,7 +18,7 @@ import (
 )
 
 func TestTooMuchAtOnceIsRefusedBeforeItIsSent(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 1, func(_ int, cfg *config.Config) { cfg.Expect = 3 })

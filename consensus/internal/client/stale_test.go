@@ -15,7 +15,7 @@ import (
 )
 
 func TestAPollGetsPastSilentVotersAlthoughTheNodeHasAReplicaByNow(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for reached := range 4 {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 // After a partition, Raft works again seconds before gossip withdraws its verdicts.
 func TestALeavingVoterGivesUpItsVoteWhileGossipIsStale(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, c := range []struct {
 		nodes int
 		dir   string

@@ -47,7 +47,7 @@ func (f slowFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func TestASlowDiskDelaysWritesButNeitherLocksNorTheLeader(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool

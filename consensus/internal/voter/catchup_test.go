@@ -249,7 +249,7 @@ func TestAVoterCatchesUpUnderLoadHoweverLongItTakesToVerifyTheSnapshot(t *testin
 
 // What is committed is so under every later leader: nobody need send it, or verify it, again.
 func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
@@ -286,7 +286,7 @@ func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
 
 // It is in touch with the leader, and what it would answer is not there yet. Others have it.
 func TestANodeReadsElsewhereWhileItsReplicaCatchesUp(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })

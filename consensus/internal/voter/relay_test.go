@@ -76,7 +76,7 @@ func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
 // A voter that passes on as many streams as it may, or hears no leader itself, refuses:
 // another one is asked.
 func TestAVoterThatCannotPassOnIsPassedBy(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 6, func(i int, cfg *config.Config) { cfg.Expect, cfg.Voters, cfg.NonVoter = 5, 5, i == 5 })

@@ -140,7 +140,7 @@ func TestAShortageAtEachFileOperationIsWaitedOut(t *testing.T) {
 }
 
 func TestAShortageWhileOldEntriesAreReadIsWaitedOut(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		defer c.Stop()

@@ -71,7 +71,7 @@ func watchQuietKeys(t *testing.T, n *enginetest.Node) (marks, events *atomic.Int
 }
 
 func TestManyQuietWatchersSleepThroughOtherChangesAndStillResume(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, place := range map[string]func(c *enginetest.Cluster) *enginetest.Node{
 		"at the voter": func(c *enginetest.Cluster) *enginetest.Node { return c.Nodes[0] },

@@ -100,7 +100,7 @@ func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 // Of a quiet name nothing is forgotten, so a change of voter must not end its watch, however
 // much else is written.
 func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	small := command.Txn{}
 	for i := range 128 {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAnAgentComesBackFromItsEncryptedBackups(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	store, key := t.TempDir(), filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(key, []byte("\ufeff# for backups\r\n0123456789abcdef0123\r\n"), 0o600))
@@ -69,6 +70,7 @@ func TestASurvivorIsSavedWithoutAQuorum(t *testing.T) {
 }
 
 func TestACommandSaysThatTheClusterWaitsForItsBackup(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 1, "--backup-dir", filepath.Join(t.TempDir(), "missing"))
 	c.agents[0].await(t, "cannot restore its state")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 )
@@ -61,6 +62,7 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 }
 
 func TestADataDirectoryIsRecoveredIntoANewCluster(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	lost, dir := newCluster(t, 1), t.TempDir()
 	path := filepath.Join(dir, "recovered")

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // forwardPort works like ssh -L. It counts the bytes that came back on connections that have ended.
@@ -40,6 +42,7 @@ func forwardPort(t *testing.T, to string) (addr string, received *atomic.Int64) 
 }
 
 func TestOneTunnelToAnyNodeIsEnough(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 1) // the voter has no TCP port
 	addr, received := forwardPort(t, c.addAgent(t, "--non-voter", "--tcp=Accept").Addr)

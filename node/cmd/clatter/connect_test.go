@@ -36,6 +36,7 @@ func eventuallyWithin(t *testing.T, what string, timeout time.Duration, holds fu
 }
 
 func TestAConnectionThatFailsSaysWhyAndWritesNothing(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, dir := shared(t), t.TempDir()
 	for _, test := range []struct {

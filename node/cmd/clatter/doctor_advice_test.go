@@ -101,6 +101,7 @@ func TestOldDirectoriesLearnThatTheStoreHasTheNewerState(t *testing.T) {
 }
 
 func TestAdviceLeadsToTheBackupWhenAWorkerOutlivesAllDisks(t *testing.T) {
+	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		voters := p.ready(p.deploy(3, p.withStore(false))...)
 		p.ok(voters[0], "kv", "put", "k", "v")
@@ -121,6 +122,7 @@ func TestAdviceLeadsToTheBackupWhenAWorkerOutlivesAllDisks(t *testing.T) {
 }
 
 func TestAdviceRestoresTheToleranceOfFiveVotersScaledToThree(t *testing.T) {
+	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		pods := p.ready(p.deploy(5, node.Config{Dir: "/data", Voters: 5})...)
 		p.stop(pods[3:]...)

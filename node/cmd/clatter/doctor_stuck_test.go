@@ -30,6 +30,7 @@ func (c tightCluster) selfFeeding() (q *bulkQueue, tasks int) {
 }
 
 func TestAdviceDrainsAStuckCluster(t *testing.T) {
+	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		c := p.tightCluster(1)
 		small := c.queue("small", workqueue.Config{})

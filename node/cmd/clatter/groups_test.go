@@ -6,10 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestGroupsAreListedAndClosed(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	q, err := workqueue.Open[int](c.node(t), "imports", workqueue.Config{})

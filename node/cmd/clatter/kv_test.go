@@ -39,6 +39,7 @@ func TestKVKeepsBinaryValuesAndChecksConditions(t *testing.T) {
 }
 
 func TestKVDeletesAPrefixOnlyWhenConfirmed(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	store := c.node(t).KV("")

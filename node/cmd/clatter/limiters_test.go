@@ -7,9 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestLimitersAreListedAndChanged(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	l := c.node(t).Limiter("quota/sms", limit.Limit{Rate: 100, Per: 24 * time.Hour})
@@ -29,6 +31,7 @@ func TestLimitersAreListedAndChanged(t *testing.T) {
 }
 
 func TestCountersAreListedAndChanged(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	require.Equal(t, "-5\n", c.ok(t, "counters", "add", "stock/a", "--", "-5"))

@@ -68,6 +68,7 @@ func TestLockChecksItsCommandLineBeforeConnecting(t *testing.T) {
 }
 
 func TestLockForwardsSignalsAndStopsLeftovers(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, file := shared(t), filepath.Join(t.TempDir(), "lock")
 	p := c.daemon(t, "lock", "run/signals", "--ttl=1m", "--", "sh", "-c",
@@ -187,6 +188,7 @@ func TestCommandsNeverOverlapAfterALostLease(t *testing.T) {
 }
 
 func TestElectFollowsATransferAndCampaignsAgain(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	campaign := func(value string) *process {

@@ -74,6 +74,7 @@ func TestAnUnsafeRevocationEndsALockDelay(t *testing.T) {
 }
 
 func TestAnUnsafeRevocationEndsTheDelayOfASemaphoreOrElectionAndSparesHolders(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	n, led := c.node(t), t.Name()+"/led"
@@ -109,6 +110,7 @@ func TestAnUnsafeRevocationEndsTheDelayOfASemaphoreOrElectionAndSparesHolders(t 
 }
 
 func TestSessionsAreListedAndClosed(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	s, err := c.node(t).Session(t.Context(), patience)

@@ -47,6 +47,7 @@ func TestAnAgentThatOnlyJoinsCreatesNoSecret(t *testing.T) {
 }
 
 func TestErrorsDoNotQuoteAWrongFile(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	const secret = "73914628501937465028193746502819"
 	c, path := shared(t), filepath.Join(t.TempDir(), "secret")

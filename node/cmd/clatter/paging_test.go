@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestKeysAreListedInRangesAndPages(t *testing.T) {
@@ -22,6 +24,7 @@ func TestKeysAreListedInRangesAndPages(t *testing.T) {
 }
 
 func TestListsWorkWithAndWithoutTheirVerb(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	for _, args := range [][]string{{"sagas"}, {"members", "list"}, {"limits", "ls"}} {

@@ -73,6 +73,7 @@ func TestAnAgentReloadsItsPolicyAndDoctorShowsWhatIsWrong(t *testing.T) {
 }
 
 func TestAnAgentChecksTheServicesOfItsFileAndAnOperatorDrainsThem(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()

@@ -86,6 +86,7 @@ func TestAChildThatOutlivesItsShellIsTerminatedOnce(t *testing.T) {
 }
 
 func TestAnIgnoredInterruptStaysIgnored(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	cmd := shared(t).command("lock", t.Name(), "--ttl=1m", "--", "sh", "-c", "kill -INT $$; echo alive")
 	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap '' INT; exec "$0" "$@"`}, cmd.Args...)

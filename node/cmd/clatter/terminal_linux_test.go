@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestATerminalGetsColorsUnlessNoColorIsSet(t *testing.T) {
@@ -23,6 +25,7 @@ func TestATerminalGetsColorsUnlessNoColorIsSet(t *testing.T) {
 }
 
 func TestARestoreAsksFirstAndShowsItsProgress(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, path := newCluster(t, 1), filepath.Join(t.TempDir(), "backup")
 	binary, _ := c.onTerminal(t, "backup", "save", "-")

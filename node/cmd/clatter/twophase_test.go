@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/twophase"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // readOnlyDatabase lists its branches and cannot finish them.
@@ -30,6 +31,7 @@ func (d *readOnlyDatabase) Prepared(context.Context) ([]twophase.ID, error) {
 }
 
 func TestTwophaseShowsWhatRecoveryCannotFinish(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := shared(t)
 	name := "pay-" + rand.Text() // the cluster outlives the test

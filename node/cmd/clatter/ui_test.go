@@ -8,10 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/ui"
 )
 
 func TestTheDashboardIsServedOnlyToLoopbackNames(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	p := shared(t).start(t, "ui", "--listen=0", "-o=json")
 	p.await(t, "}\n")

@@ -107,6 +107,7 @@ func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
 }
 
 func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	require.Contains(t, shell{}.ok(t, "version"), fmt.Sprint("build level ", version.Newest))
 	c := newCluster(t, 1, "--finalize-after=manual")

@@ -108,7 +108,7 @@ func TestADeadClusterDoesNotOutliveARollingRestart(t *testing.T) {
 // Each schedule cuts the network and replaces processes on both sides, several times. One process
 // always survives, and the votes may move meanwhile.
 func TestAPartitionNeverPassesForALostMajority(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Pick(1, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

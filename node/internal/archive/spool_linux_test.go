@@ -107,7 +107,7 @@ func spoolDir(t *testing.T) string {
 }
 
 func TestALargeBackupWaitsInAFileWithoutAName(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		after           time.Duration

@@ -105,7 +105,7 @@ func TestNeitherANewLeaderNorALostMajorityFinalizesARestoredCluster(t *testing.T
 }
 
 func TestTokensFromTheClockIncreaseAfterALostMajorityAndARestart(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, finalizeAfter := range map[string]time.Duration{"newest version": 0, "version 3": node.FinalizeManually} {
 		t.Run(name, func(t *testing.T) {

@@ -187,7 +187,7 @@ func TestNodesReconnectAfterTheirFirstCertificatesHaveExpired(t *testing.T) {
 }
 
 func TestUnusableFilesAreReportedAndTheLastGoodOnesStay(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		ca, other := newAuthority(t, "ca"), newAuthority(t, "other")
 		good := ca.issue(t, "n0", 0, time.Hour)

@@ -22,7 +22,7 @@ import (
 )
 
 func TestALimitOnDeadTasksWarnsFirstAndCountsWhatItDrops(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		mode        workqueue.Mode

@@ -198,7 +198,7 @@ func readDocument(doc string, into any) error {
 }
 
 func TestAGoPayloadThatIsPassedOnAsJSONKeepsItsValue(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	seeds, tested := testsize.Pick(1000, 50_000), 0
 	for seed := range seeds {

@@ -15,7 +15,7 @@ import (
 )
 
 func TestDigReadsTheAnswers(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	path, err := exec.LookPath("dig")
 	if err != nil {
 		t.Skip("dig is not installed; Debian has it in bind9-dnsutils")

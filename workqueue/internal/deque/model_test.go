@@ -453,14 +453,14 @@ func check(mutant string, ops int, steals uint8) (count, states int, err error) 
 }
 
 func TestEveryInterleavingTakesEveryElementOnce(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	programs, states, err := check(sound, testsize.Pick(5, 6), 2)
 	require.NoError(t, err)
 	t.Logf("%d programs, %d states", programs, states)
 }
 
 func TestTheModelSeesEveryMutant(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, mutant := range mutants {
 		t.Run(mutant, func(t *testing.T) {
 			programs, states, err := check(mutant, 5, 2)

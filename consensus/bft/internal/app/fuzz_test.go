@@ -89,7 +89,7 @@ func randomCall(random *rand.Rand, u *user) wire.Call {
 }
 
 func TestRandomCallsNeverMakeReplicasDiverge(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	defer func(was uint64) { bounds.Slice = was }(bounds.Slice)
 	for seed := range *seeds {
 		bounds.Slice = 1 + seed%2*999 // 1 leaves a backlog in the machine

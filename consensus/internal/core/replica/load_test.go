@@ -165,7 +165,7 @@ func shipped(base, jitter float64, locks bool) int {
 
 // By the fastest entry alone, a way that varies would pass for one that is full.
 func TestAWayThatVariesIsNotTakenForAFullOne(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, c := range [][2]float64{{2, 1}, {10, 20}, {50, 5}, {50, 20}, {100, 30}} {
 		require.Greater(t, shipped(c[0], c[1], false), 5<<20, "%v ms and up to %v more", c[0], c[1])
 		require.Greater(t, shipped(c[0], c[1], true), 2<<20, "%v ms and up to %v more, beside locks", c[0], c[1])

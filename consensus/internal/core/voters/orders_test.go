@@ -16,7 +16,7 @@ import (
 // Seen to fail: with a voter of any zone given up for one that is promoted, and without
 // the rest for the evening of zones.
 func TestThePilotChangesNoOrderBack(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	obeyed, seeds := 0, testsize.Pick(30, 300)
 	for seed := range uint64(seeds) {
 		rnd := rand.New(rand.NewPCG(seed, 3))

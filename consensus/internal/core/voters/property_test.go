@@ -184,7 +184,7 @@ func (w *world) step() Step {
 }
 
 func TestNoStepBreaksTheRulesWhateverHappens(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	kinds, seeds := map[Kind]int{}, testsize.Pick(100, 400)
 	for seed := range uint64(seeds) {
 		w := newWorld(t, seed)
@@ -221,7 +221,7 @@ func TestNoStepBreaksTheRulesWhateverHappens(t *testing.T) {
 // Four nodes of seven die one after the other, and each time the group is whole again
 // before the next one: nobody has to help.
 func TestFourDeathsInSequenceAreMended(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
 		v := View{Self: 1, Commit: 10, Now: time.Second}

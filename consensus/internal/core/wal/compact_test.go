@@ -103,7 +103,7 @@ func TestRetiredSegmentsServeOnAFullDiskAfterAStart(t *testing.T) {
 }
 
 func TestPowerLostWhileARetiredSegmentIsUsedAgainLosesNothingAcknowledged(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	begun := func() (*vfs.Mem, *Log) {
 		mem := vfs.NewMem()
 		l := compactable(t, mem)

@@ -152,7 +152,7 @@ func TestPowerLostAtAnyOperationLosesNothingAcknowledged(t *testing.T) {
 
 // First the process was killed, or the power went; then it goes while the log is opened.
 func TestPowerLostWhileOpeningLosesNothingEither(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	states, counts := reference(t)
 	for at := counts[0] + 1; at < counts[len(counts)-1]; at++ {
 		for again := uint64(1); again < 12; again++ {
@@ -240,7 +240,7 @@ func TestTheFirstErrorOfAWriteOrASyncPoisons(t *testing.T) {
 }
 
 func TestAFullDiskIsMetBeforeAnythingIsWrittenAndTheLogGoesOn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	states, _ := reference(t)
 	met := 0
 	for room := int64(1 << 10); room < 20<<10; room += 300 {

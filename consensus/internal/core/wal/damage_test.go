@@ -155,7 +155,7 @@ func TestEachBitOfTheLastFrameCounts(t *testing.T) {
 }
 
 func TestATruncatedFileIsReported(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	o, all, _ := smallLog(t, "x")
 	for name, b := range all {
 		for n := range b {

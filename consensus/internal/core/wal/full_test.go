@@ -47,7 +47,7 @@ func (f *copyingFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func TestALogGoesOnOnceThereIsRoomWhereNothingIsOverwrittenInPlace(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	states, _ := reference(t)
 	met := 0
 	for sectors := range int64(4) {

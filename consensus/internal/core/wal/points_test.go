@@ -128,7 +128,7 @@ func TestEachByteOfEachFileIsServedAsItWasOrReported(t *testing.T) {
 // A log from which a file was taken away is not a shorter log. What compaction would
 // take, the snapshot holds.
 func TestEachFileThatIsRemovedIsMissed(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for kind, steps := range map[string][]step{"script": script(), "install": installScript(), "long": longScript(true)} {
 		t.Run(kind, func(t *testing.T) {
 			mem, states := vfs.NewMem(), []content(nil)

@@ -106,7 +106,7 @@ func TestWritesAfterADiskErrorAndARestartSurviveAReboot(t *testing.T) {
 }
 
 func TestTheRepairCanBeInterruptedAtEachStep(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	states, _ := reference(t)
 	for _, e := range diskErrors(t) {
 		for _, how := range []string{"kill", "error", "power"} {

@@ -17,7 +17,7 @@ func named(name string) scenario {
 }
 
 func TestCrashesAtVaryingTimesEnd(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, most := range map[string]int{
 		"1 at 30s, endless": 7, "2 at 30s, endless": 12, "1 at 10m, hour": 7, "memory 2/4, 2m": 5, "memory 2/4, hour": 8,
@@ -55,7 +55,7 @@ func TestAPartitionDoesNotUndoASurvivedProbation(t *testing.T) {
 }
 
 func TestARestartFromASnapshotChangesNoProbation(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, name := range []string{"1 at 30s, fair keys", "2 at 30s, endless", "memory 1/4, 2m", "memory 3/8, 2 queues", "4 restarts, 1 part."} {
 		s := named(name)
@@ -71,7 +71,7 @@ func TestARestartFromASnapshotChangesNoProbation(t *testing.T) {
 }
 
 func TestFinalizingAtAnyPointOfACrashLoopEndsIt(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, name := range []string{"memory 2/4, 2m", "1 at 30s, half idle"} {
 		for from := uint64(version.Fourth); from < version.Newest; from++ {

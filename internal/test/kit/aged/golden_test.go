@@ -12,7 +12,7 @@ import (
 )
 
 func TestTheStateThatEachReleaseWroteIsReadWhole(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for v := version.Third; v <= version.Released; v++ {
 		t.Run(fmt.Sprint("v", v), func(t *testing.T) {
 			state, err := aged.Recorded(v)
