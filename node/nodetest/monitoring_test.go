@@ -490,6 +490,7 @@ func TestMonitoringNamesTheSizesForTheSmallestReplica(t *testing.T) {
 		"0":         "Add memory, because not even the lowest memory_bytes fits.",
 	} {
 		alert := object{"exp_labels": object{"job": "shop", "severity": "warning"}, "exp_annotations": object{
+			"runbook_url": "https://github.com/clatter-go/clatter/blob/main/docs/runbooks/out-of-memory.md#the-state-can-outgrow-a-node",
 			"summary":     "The state of shop can outgrow the memory of a voter or standby.",
 			"description": advice + " Run 'clatter doctor' first, because a backlog may have to drain before it fits that limit.",
 		}}
@@ -517,7 +518,8 @@ func TestMonitoringNamesWhatHoldsAStuckCluster(t *testing.T) {
 	firing := []object{{
 		"exp_labels": object{"job": "shop", "severity": "critical", "holder": "queue", "name": `a"b`},
 		"exp_annotations": object{
-			"summary": `The cluster shop is stuck: its memory is full and does not drain. 40MiB are held by queue "a\"b".`,
+			"runbook_url": "https://github.com/clatter-go/clatter/blob/main/docs/runbooks/full-cluster.md#if-the-cluster-is-stuck",
+			"summary":     `The cluster shop is stuck: its memory is full and does not drain. 40MiB are held by queue "a\"b".`,
 			"description": "Start missing workers, or raise memory_bytes if all voters and standbys have the memory, before you delete anything. " +
 				"'clatter doctor' has the commands; see docs/runbooks/full-cluster.md.",
 		},
