@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -80,6 +81,7 @@ func TestAClientFindsAHealthyClusterWithinFiveSeconds(t *testing.T) {
 }
 
 func TestAClientDialsFromFewNewPortsDuringAnOutage(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, tc := range map[string]struct {
 		seed    string
 		crashed []int

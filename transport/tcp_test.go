@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/transport/internal/tunnel"
 )
 
@@ -136,6 +137,7 @@ func TestALargeTransferFollowsAForwardedPort(t *testing.T) {
 }
 
 func TestADialPassesSilentRelaysAndRemembersTheOneThatWorks(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	book := &pages{}
 	relay := start(t, tcpConfig(t, "relay", false), book)
@@ -171,6 +173,7 @@ func (l *deadFirstBackend) Accept() (net.Conn, error) {
 }
 
 func TestADialPassesTheDeadBackendOfABalancer(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	balanced, cfg := tcpConfig(t, "relay", false), config(loopback(t), "cli", 1)
 	balanced.TCP.Listener = &deadFirstBackend{Listener: balanced.TCP.Listener, t: t}

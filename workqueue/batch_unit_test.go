@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -240,6 +241,7 @@ func TestAHandlerCanBeTestedWithAHandmadeTask(t *testing.T) {
 }
 
 func TestTimeoutStillFreesTheKeyOfACancelledBatch(t *testing.T) {
+	testsize.LargeRaced(t)
 	for _, cancel := range []bool{false, true} {
 		t.Run(fmt.Sprint("cancel=", cancel), func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {

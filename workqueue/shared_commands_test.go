@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -206,6 +207,7 @@ func TestSharedCommandsKeepTheirLimitsAndHeadroom(t *testing.T) {
 }
 
 func TestQueuesShareCommandsOnceTheClusterIsUpgraded(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		var workers sync.WaitGroup

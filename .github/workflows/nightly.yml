@@ -66,6 +66,8 @@ jobs:
         runner: [ubuntu-24.04-arm, macos-15, windows-2025]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
+    env:
+      CLATTER_TESTS: all # with -short, this adds only the LargeRaced tests
     steps:
       - uses: actions/checkout@v5
         with:

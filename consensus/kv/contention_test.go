@@ -309,6 +309,7 @@ func inTurn(ctx context.Context, k *kv.KV, then func()) (err error) {
 }
 
 func TestAContenderThatStopsInItsTurnDelaysTheOthersOnlyForThatTurn(t *testing.T) {
+	testsize.LargeRaced(t)
 	for _, fault := range []string{"blocks", "is cancelled", "crashes"} {
 		t.Run(fault, func(t *testing.T) {
 			inContendedCluster(t, func(t *testing.T, c *nodetest.Cluster, leader int) {

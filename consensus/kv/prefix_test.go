@@ -154,6 +154,7 @@ func TestLocksAndWritersAreServedWhileALargePrefixIsDeleted(t *testing.T) {
 }
 
 func TestRetryFinishesDeletePrefixAfterAnOutage(t *testing.T) {
+	testsize.LargeRaced(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Links(roundTrip(10*time.Millisecond)))
 		i := (c.Index(c.WaitLeader(t.Context())) + 1) % 3

@@ -109,6 +109,7 @@ func TestTheLastChangeThatAWatcherSeesOfATransactionIsMarked(t *testing.T) {
 }
 
 func TestTheEndOfAWatchNamesItOnce(t *testing.T) {
+	testsize.LargeRaced(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var ended error

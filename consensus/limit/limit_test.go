@@ -198,6 +198,7 @@ func TestAnUnknownDecisionIsMadeOnce(t *testing.T) {
 }
 
 func TestResetAfterIsWhenTheBucketIsFull(t *testing.T) {
+	testsize.LargeRaced(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := nodetest.New(t, 1).Node(0).Limiter("login", limit.Limit{Rate: 3, Per: time.Hour})
 		peek := func() limit.Result {
@@ -355,6 +356,7 @@ func TestTheHandlerAnswersInPlaceOfTheService(t *testing.T) {
 }
 
 func TestWhatIsNoLimitIsRefusedBeforeAnythingIsSent(t *testing.T) {
+	testsize.LargeRaced(t)
 	n := nodetest.Single(t)
 	for _, l := range []limit.Limit{
 		{}, {Rate: -1}, {Rate: math.NaN()}, {Rate: math.Inf(1)}, {Rate: 1, Per: -1}, {Rate: 1, Burst: -1},

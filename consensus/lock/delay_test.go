@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // The cluster clock stands still without a quorum, so the cluster still has the sessions that have
@@ -68,6 +69,7 @@ func TestCleaningUpAfterALossDoesNotSkipTheLockDelay(t *testing.T) {
 }
 
 func TestARestoreOrAnOperatorEndsASessionWithItsLockDelays(t *testing.T) {
+	testsize.LargeRaced(t)
 	const delay = 40 * time.Second
 	for _, by := range []string{"restore", "operator"} {
 		t.Run(by, func(t *testing.T) {

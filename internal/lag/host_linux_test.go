@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func runningInRealTime(t *testing.T) *Meter {
@@ -29,6 +31,7 @@ func TestTimeInWhichTheKernelDoesNotRunTheProcessIsADelay(t *testing.T) {
 }
 
 func TestGoroutinesThatComputeAreADelayAndALongRunQueue(t *testing.T) {
+	testsize.LargeRaced(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	m := runningInRealTime(t)
 	ctx, cancel := context.WithCancel(t.Context())

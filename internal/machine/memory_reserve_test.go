@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -41,6 +42,7 @@ func (c *bulk) fillResults() {
 }
 
 func TestWhatABacklogReportsLeavesRoomAndTheBackupFits(t *testing.T) {
+	testsize.LargeRaced(t)
 	text := strings.Repeat("e", 100)
 	for name, end := range map[string]command.End{
 		"retries":     {How: command.EndRetry, Delay: second, Err: text},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -49,6 +50,7 @@ func (seen *seenNumbers) exceed(c *bulk) {
 }
 
 func TestANewClusterExceedsTheNumbersOfOneThatWasRestoredManyTimes(t *testing.T) {
+	testsize.LargeRaced(t)
 	ways := []struct {
 		name    string
 		version int

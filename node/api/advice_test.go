@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -79,6 +80,7 @@ func manualErrors(t *testing.T) map[string][]string {
 }
 
 func TestEachNextStepOfTheManualWorks(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	table := manualErrors(t)
 	require.ElementsMatch(t, slices.Collect(maps.Keys(table)), slices.Collect(maps.Keys(adviceCases)), "each reason in docs/reference/api.md needs a case")

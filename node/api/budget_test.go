@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -76,6 +77,7 @@ func alreadyReading() chan struct{} {
 }
 
 func TestSlowWatchesDoNotDelayTheStartOfSmallerOnes(t *testing.T) {
+	testsize.LargeRaced(t)
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
 		large := putLarge(t, n, 9, 1_000_000)
 		c.fillPrefix("slow/", 900, 1000)
@@ -109,6 +111,7 @@ func TestAWatchOutlastsALongWaitForMemory(t *testing.T) {
 }
 
 func TestWaitingCampaignsDoNotBlockWrites(t *testing.T) {
+	testsize.LargeRaced(t)
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
 		leader, standby, value := c.session(), c.session(), zeros64(64<<10)
 		for i := range 100 {
@@ -213,6 +216,7 @@ func TestAReservedTaskDoesNotWaitForMemory(t *testing.T) {
 }
 
 func TestSessionsHaveTheirLimitsIndependently(t *testing.T) {
+	testsize.LargeRaced(t)
 	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
 		for range 17 {
 			s := c.ok("OpenSession", `{"ttlMs":600000}`).get("session")

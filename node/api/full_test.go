@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
@@ -51,6 +52,7 @@ func fillMemory(t *testing.T, n *node.Node, headroom command.Headroom) {
 }
 
 func TestOnlyTheCallersRunningTaskGivesHeadroom(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(t *testing.T) {
 		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, cfg *node.Config) {
 			cfg.Authorize = node.Policy{{Nodes: []string{cfg.Name}, Vote: true}, {Nodes: []string{"alice", "bob"}, Write: []string{"q", "next"}}}
@@ -123,6 +125,7 @@ func TestOnlyTheCallersRunningTaskGivesHeadroom(t *testing.T) {
 }
 
 func TestOnlyALackOfRoomCostsAWorkerNoAttempt(t *testing.T) {
+	testsize.LargeRaced(t)
 	onOneNode(t, byHeader, func(t *testing.T, n *node.Node, c client) {
 		quote := func(c client) string {
 			return fmt.Sprintf(`"error":%q`, "failed: "+c.fails("full", "SubmitTask", followUp).get("message"))

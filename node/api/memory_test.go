@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
@@ -286,6 +287,7 @@ func putLarge(t *testing.T, n *node.Node, count, size int) (keys []string) {
 }
 
 func TestUnreadWatchesHoldLittleAndMissNothing(t *testing.T) {
+	testsize.LargeRaced(t)
 	onOneNode(t, byHeader, func(t *testing.T, n *node.Node, c client) {
 		reading := make(chan struct{})
 		following := c.unread(12, "Watch", `{"prefix":"k"}`, reading)

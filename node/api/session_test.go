@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -44,6 +45,7 @@ func TestASilentCallerLosesAllThatItHas(t *testing.T) {
 }
 
 func TestNobodyElseIsGrantedWithinAPromise(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	leave := func(d time.Duration) func(context.Context, *nodetest.Cluster, session.ID) {
 		return func(ctx context.Context, c *nodetest.Cluster, _ session.ID) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -81,6 +82,7 @@ func TestAnIdleStreamRepeatsItsLastMessage(t *testing.T) {
 }
 
 func TestACutOffNodeDoesNotRepeatAnOldLeader(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(t *testing.T) {
 		cluster := nodetest.New(t, 3)
 		c, other := mount(t, cluster.Node(0), api.Config{}), mount(t, cluster.Node(1), api.Config{})

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -20,6 +21,7 @@ func loggingTo(log *logtest.Buffer) nodetest.Option {
 }
 
 func TestEachOperatorCommandLeavesOneLineWithItsCaller(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()

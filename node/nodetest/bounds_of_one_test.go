@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -66,6 +67,7 @@ func requireDone(t *testing.T, q *workqueue.Queue[string], ids []workqueue.TaskI
 }
 
 func TestALimitOfOneHoldsWhileAHandlerHangs(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		cfg     workqueue.Config

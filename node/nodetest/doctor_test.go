@@ -17,6 +17,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/twophase"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/doctor"
@@ -49,6 +50,7 @@ func overviewOf(dashboard http.Handler) string {
 }
 
 func TestDoctorTellsARefusedNodeFromADeadOne(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()

@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/lagtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestLateNodesKeepTheirWorkersBusy(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for _, mode := range []workqueue.Mode{workqueue.Durable, workqueue.Volatile} {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -18,6 +19,7 @@ import (
 // A lease ends for its owner before it ends in the cluster. Random faults rarely place calls between
 // the two moments, so this test does.
 func TestHistoriesCoverTheTimeBetweenLossAndExpiry(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	elections, locks := &contest{}, &contest{}
 	synctest.Test(t, func(t *testing.T) {

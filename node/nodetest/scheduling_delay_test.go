@@ -49,6 +49,7 @@ func (c *loadedCluster) loadAll(delay time.Duration) {
 }
 
 func TestALastingDelayShowsEverywhere(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newLoadedCluster(t, 3)
@@ -106,6 +107,7 @@ func TestAPauseOrAMildDelayWarnsNobody(t *testing.T) {
 }
 
 func TestALostLeaseNamesTheDelay(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for late, want := range []string{"the voter n0 is short of CPU", "this node is short of CPU"} {
 		t.Run(want, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -74,6 +75,7 @@ func (s *store) seen() []string {
 }
 
 func TestBillingMovesWhenItsNodeIsCutOff(t *testing.T) {
+	testsize.LargeRaced(t)
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		c := nodetest.New(t, 3)

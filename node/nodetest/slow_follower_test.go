@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -62,6 +63,7 @@ func TestAFailoverOnSlowLinksSendsALaggingFollowerEachEntryOnce(t *testing.T) {
 }
 
 func TestAStandbyThatLagsInAFailoverIsSentEachEntryOnce(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters = 3 }))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -208,6 +209,7 @@ func TestARequestOnAReusedConnectionReachesOneInstance(t *testing.T) {
 }
 
 func TestAPlainTransportSpeaksHTTP2(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Proto) }))
 	s.EnableHTTP2 = true

@@ -63,6 +63,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestARequestMovesOnAfterAFailedDial(t *testing.T) {
+	testsize.LargeRaced(t)
 	c, s := open(t, nodetest.Single(t)), serve(t, echo)
 	client := clientOf(t, c, nil)
 	for i := range 5 { // each name starts without avoided instances
@@ -89,6 +90,7 @@ func TestARequestMovesOnAfterAFailedDial(t *testing.T) {
 }
 
 func TestARequestThatWasSentIsNeverRepeated(t *testing.T) {
+	testsize.LargeRaced(t)
 	c := open(t, nodetest.Single(t))
 	var received atomic.Int32
 	for range 3 {
@@ -100,6 +102,7 @@ func TestARequestThatWasSentIsNeverRepeated(t *testing.T) {
 }
 
 func TestTLSVerifiesTheLogicalName(t *testing.T) {
+	testsize.LargeRaced(t)
 	c, s := open(t, nodetest.Single(t)), httptest.NewTLSServer(http.HandlerFunc(echo))
 	defer s.Close()
 	register(t, c, s.Listener.Addr().String())

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue/shard"
@@ -40,6 +41,7 @@ func protocols(http1, h2c bool) *http.Protocols {
 
 // This test runs in real time, because the default transport uses sockets.
 func TestForwardingStreamsBothBodiesWithTheirTrailers(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	c := nodetest.New(t, 2, nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = time.Minute }))
 	for name, tc := range map[string]struct {

@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 func TestManySmallGroupsSpreadOverTheNodes(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, gap := range map[string]time.Duration{"that start together": 0, "that join one by one": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, 3, oneShard, func(f *fleet) {

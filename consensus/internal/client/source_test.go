@@ -39,6 +39,7 @@ func beginWatch(n *enginetest.Node, limit time.Duration) error {
 }
 
 func TestOnlyTheFirstReaderWaitsForAVoterThatIsDown(t *testing.T) {
+	testsize.LargeRaced(t)
 	for _, patience := range []time.Duration{time.Second, time.Minute} {
 		t.Run(patience.String(), func(t *testing.T) {
 			withOutsider(t, func(t *testing.T, c *enginetest.Cluster, outsider *enginetest.Node) {

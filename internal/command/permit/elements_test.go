@@ -9,10 +9,12 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 func TestTheLongestListsOfClientsPassInEveryVersion(t *testing.T) {
+	testsize.LargeRaced(t)
 	const n = 50_000
 	end := command.Encode(&command.Finish{Queue: "q", Ends: make([]command.End, 1)})
 	for op, m := range map[command.Op]command.Message{

@@ -60,6 +60,7 @@ func advisedCommands(t *testing.T, name string) (lines []string) {
 }
 
 func TestEveryCommandThatDoctorAdvisesIsAcceptedAsPrinted(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("the command lines are split by bash")

@@ -18,6 +18,7 @@ import (
 )
 
 func TestAnAgentDoesNotBootstrapASecondClusterByMistake(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	s, dir := shell{}.with("CLATTER_ADDR="+silentAddr(t)), t.TempDir()
 	args := []string{"agent", "--listen=127.0.0.1:0", "--dir", dir, "--name=first"}

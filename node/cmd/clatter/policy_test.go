@@ -31,6 +31,7 @@ func replaceFile(t *testing.T, path, text string) string {
 }
 
 func TestPolicyCheckExplainsItsVerdict(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	path := replaceFile(t, filepath.Join(t.TempDir(), "policy.yaml"), testPolicy)
 	for request, want := range map[string]string{

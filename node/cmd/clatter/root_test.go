@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestMistypedCommandLinesAreUsageErrorsWithAdvice(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"did you mean agent?":         {"agnet"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
 )
@@ -57,6 +58,7 @@ func (f *fleet) joinWith(first *node.Node, store backup.Store) *node.Node {
 }
 
 func TestAStrictNodeIsReadyOnceItCanUseTheStore(t *testing.T) {
+	testsize.LargeRaced(t)
 	for _, op := range []string{"list", "get", "put"} {
 		t.Run(op, func(t *testing.T) {
 			inBubble(t, func(f *fleet) {

@@ -22,6 +22,7 @@ import (
 )
 
 func TestScalingToZeroUnderLoadLosesNothing(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Pick(3, 60)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -158,6 +159,7 @@ func TestNumbersIncreaseWithoutAStore(t *testing.T) {
 }
 
 func TestANewClusterServesNothingWhileTheStoreIsDown(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		n := f.single()
 		f.put(n, "saved")
@@ -207,6 +209,7 @@ func TestAStoreThatHangsDelaysNoCall(t *testing.T) {
 }
 
 func TestAnOlderBackupIsUsedOnlyIfAllowed(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for why, damage := range map[string]func(objects map[string][]byte, name string){
 		"is damaged": func(objects map[string][]byte, name string) { objects[name][len(objects[name])/2] ^= 1 },
@@ -256,6 +259,7 @@ func TestEncryptedBackupsNeedTheirKey(t *testing.T) {
 }
 
 func TestClustersThatShareAStoreStayApart(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		first := f.single()
 		f.put(first, "first")
@@ -276,6 +280,7 @@ func TestClustersThatShareAStoreStayApart(t *testing.T) {
 }
 
 func TestOfTwoClustersThatStartTogetherOneServes(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.store.delay = time.Second
 		a, b := f.launch(1)[0], f.launch(1)[0]
@@ -313,6 +318,7 @@ func TestOldBackupsAreThinnedAndOtherFilesStay(t *testing.T) {
 }
 
 func TestASurvivorSavesItsStateWithoutAQuorum(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Backups.Interval = time.Hour
 		nodes := f.ready(f.launch(3)...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/workqueue"
@@ -54,6 +55,7 @@ func (f *fleet) join(n *node.Node, cfg node.Config) *node.Node {
 }
 
 func TestALockHolderThatOutlivesTheVotersStopsBeforeTheNextBegins(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		voter, cfg := f.single(), f.cfg
 		cfg.NonVoter, cfg.SessionTTL = true, 30*time.Second
@@ -73,6 +75,7 @@ func TestALockHolderThatOutlivesTheVotersStopsBeforeTheNextBegins(t *testing.T) 
 }
 
 func TestDrainingLeavesTimeForASlowFinalBackup(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.slowWrites(".backup", 13*time.Second)
 		first := f.single()
@@ -160,6 +163,7 @@ func TestANodeReportsAKeyThatDiffersFromTheLeaders(t *testing.T) {
 }
 
 func TestSurvivorsThatSaveTogetherKeepEachOthersFiles(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Voters, f.cfg.Backups.Interval, f.cfg.Backups.Key = 5, time.Hour, "makes the bytes differ"
 		nodes := f.ready(f.launch(5)...)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -25,6 +26,7 @@ func (f *fleet) outliveTheVoter(locks map[string][]lock.Option) map[string]*lock
 }
 
 func TestALockDelayKeepsOnlyItsOwnNameTakenInTheNextCluster(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		holds := f.outliveTheVoter(map[string][]lock.Option{
 			"plain": nil, "delayed": {lock.WithLockDelay(time.Minute)}, "long": {lock.WithTTL(2 * time.Minute), lock.WithLockDelay(time.Second)},

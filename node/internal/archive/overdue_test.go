@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
 )
@@ -79,6 +80,7 @@ func plain(nodes []mounted) (all []*node.Node) {
 }
 
 func TestOneReplicaSavesAndPrunesWhileTheLeaderCannot(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, voters := range map[string]int{"a voter": 3, "a standby": 1} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(f *fleet) {

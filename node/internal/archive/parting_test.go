@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestAnOrderlyStopLosesNothingWhenOnlyTheLeaderLacksTheStore(t *testing.T) {
@@ -22,6 +24,7 @@ func TestAnOrderlyStopLosesNothingWhenOnlyTheLeaderLacksTheStore(t *testing.T) {
 }
 
 func TestAReplicaThatLeavesOneVoterBehindSavesItsState(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Backups.Interval = time.Hour
 		nodes := f.launchMounted(3)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
 )
@@ -30,6 +31,7 @@ func (f *fleet) answers(n *node.Node) bool {
 }
 
 func TestAStrictClusterServesOnlyWhileItsClaimIsValid(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, dir := range map[string]string{"without disks": "", "with directories": "/data"} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(f *fleet) {
@@ -84,6 +86,7 @@ func TestAStrictLeaderThatLacksTheStoreStepsDown(t *testing.T) {
 }
 
 func TestTheNodesOfASuspendedClusterCanLeave(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Backups.Strict, f.cfg.SessionTTL = true, time.Minute
 		nodes := f.launchMounted(3)

@@ -236,6 +236,7 @@ func TestAuthoritiesThatTheProgramHasAddedSurviveAReload(t *testing.T) {
 }
 
 func TestRefusedFilesStayRefusedWhenTheGoodCertificateExpires(t *testing.T) {
+	testsize.LargeRaced(t)
 	synctest.Test(t, func(t *testing.T) {
 		ca, other := newAuthority(t, "ca"), newAuthority(t, "other")
 		v := newVolume(t, ca.issue(t, "n0", 0, time.Minute))

@@ -6,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestContestedElectionsBreakNoPromise(t *testing.T) {
+	testsize.LargeRaced(t)
 	sum := spread(t, *seeds/4, func(t *testing.T, seed uint64) Stats {
 		r := runs(t, Config{Seed: seed, Steps: 3 * *steps, Contested: true})
 		require.NoError(t, r.Err)

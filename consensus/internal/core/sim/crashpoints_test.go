@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/replica"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 var crashes = flag.Int("sim.crashes", 20, "at how many operations of a disk a script loses its power; 0 is at each")
@@ -56,6 +57,7 @@ func lossy(t *testing.T, cfg Config, at uint64) (from, to uint64, err error) {
 }
 
 func TestPowerLostAtEachOperationOfAReplicaLosesNothing(t *testing.T) {
+	testsize.LargeRaced(t)
 	type point struct {
 		nodes int
 		at    uint64
@@ -86,6 +88,7 @@ func TestPowerLostAtEachOperationOfAReplicaLosesNothing(t *testing.T) {
 }
 
 func TestPowerLostAtEachOperationShowsWhoAnswersTooEarly(t *testing.T) {
+	testsize.LargeRaced(t)
 	for _, m := range []mutant{ackBeforeSync, forgetSnapshot} {
 		var err error
 		for seed := uint64(2); seed < 50 && err == nil; seed++ { // chance decides what is lost, so one may miss it

@@ -6,9 +6,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 func TestRetainedLocksKeepExclusionFencingAndOrder(t *testing.T) {
+	testsize.LargeRaced(t)
 	sum := spread(t, max(*seeds/10, 1), func(t *testing.T, seed uint64) Stats {
 		r := runs(t, Config{Seed: seed, Steps: *steps, retaining: true})
 		require.NoError(t, r.Err)

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/clatter-go/clatter/consensus/internal/core/replica"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 var (
@@ -50,6 +51,7 @@ func TestNoSeedBreaksAPromise(t *testing.T) {
 }
 
 func TestHoldersAtTheLimitsOfTheirClocksNeverOverlap(t *testing.T) {
+	testsize.LargeRaced(t)
 	spread(t, *seeds/4, func(t *testing.T, seed uint64) Stats {
 		r := runs(t, Config{Seed: seed, Steps: *steps, narrow: true})
 		require.NoError(t, r.Err)
@@ -58,6 +60,7 @@ func TestHoldersAtTheLimitsOfTheirClocksNeverOverlap(t *testing.T) {
 }
 
 func TestLocksOfAllKindsKeepTheirPromises(t *testing.T) {
+	testsize.LargeRaced(t)
 	sum := spread(t, *seeds/4, func(t *testing.T, seed uint64) Stats {
 		r := runs(t, Config{Seed: seed, Steps: *steps, mixed: true})
 		require.NoError(t, r.Err, "seed %d", seed)
@@ -67,6 +70,7 @@ func TestLocksOfAllKindsKeepTheirPromises(t *testing.T) {
 }
 
 func TestASeedRepeatsBitForBit(t *testing.T) {
+	testsize.LargeRaced(t)
 	if os.Getenv("SIM_PRINT") != "" {
 		fmt.Printf("hash %x\n", run(t, *first, sound, nil).Hash)
 		return

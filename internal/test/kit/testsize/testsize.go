@@ -41,6 +41,13 @@ func Medium(t testing.TB) {
 func Large(t testing.TB) {
 	t.Helper()
 	Medium(t)
+	LargeRaced(t)
+}
+
+// LargeRaced is [Large] for a test that .ci/run also runs under the race detector. That step
+// sets CLATTER_TESTS and passes -short, so -short does not skip the test.
+func LargeRaced(t testing.TB) {
+	t.Helper()
 	switch size := os.Getenv(variable); size {
 	case "all", "long":
 	case "":

@@ -25,20 +25,22 @@ func setFlag(t *testing.T, name, value string) {
 
 func TestFlagsAndEnvironmentChooseTheSize(t *testing.T) {
 	for _, c := range []struct{ short, size, run, want string }{
-		{"true", "", "", "skips skips 1"},
-		{"true", "all", "TestOne", "skips skips 1"},
-		{"false", "", "", "runs skips 1"},
-		{"false", "", "TestOne", "runs runs 1"},
-		{"false", "all", "", "runs runs 1"},
-		{"false", "long", "", "runs runs 100"},
-		{"false", "lnog", "", "runs fails 1"},
+		{"true", "", "", "skips skips skips 1"},
+		{"true", "all", "TestOne", "skips skips runs 1"},
+		{"true", "all", "", "skips skips runs 1"},
+		{"false", "", "", "runs skips skips 1"},
+		{"false", "", "TestOne", "runs runs runs 1"},
+		{"false", "all", "", "runs runs runs 1"},
+		{"false", "long", "", "runs runs runs 100"},
+		{"false", "lnog", "", "runs fails fails 1"},
 	} {
 		t.Setenv(variable, c.size)
 		setFlag(t, "test.short", c.short)
 		setFlag(t, "test.run", c.run)
-		medium, large := &recorder{t, "runs"}, &recorder{t, "runs"}
+		medium, large, raced := &recorder{t, "runs"}, &recorder{t, "runs"}, &recorder{t, "runs"}
 		Medium(medium)
 		Large(large)
-		require.Equal(t, c.want, fmt.Sprintf("%s %s %d", medium.outcome, large.outcome, Pick(1, 100)), "%+v", c)
+		LargeRaced(raced)
+		require.Equal(t, c.want, fmt.Sprintf("%s %s %s %d", medium.outcome, large.outcome, raced.outcome, Pick(1, 100)), "%+v", c)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 const (
@@ -155,6 +157,7 @@ func TestDrainingFreesWhatWasRead(t *testing.T) {
 }
 
 func TestAFileThatDoesNotFitBesideTheLogStaysInMemory(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, c := range map[string]struct{ capacity, quota, most int64 }{
 		"full":        {0, 0, 0},
 		"nearly full": {reserve, 0, 0},
@@ -203,6 +206,7 @@ func TestADiskThatHangsHoldsUpNoFile(t *testing.T) {
 }
 
 func TestADiskThatFailsAReadIsReportedAndNotUsedForAWhile(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, damage := range map[string]func(*fakeDisk){
 		"flipped bit": func(d *fakeDisk) { d.data[blockBytes+1] ^= 1 },
 		"read error":  func(d *fakeDisk) { d.readErr = syscall.EIO },
