@@ -27,16 +27,17 @@ type capLoad struct {
 	name           string
 	tasks          bool
 	bytes, perCall int
+	callsToFree    int
 }
 
 // The kernel enforces the container's size of the sizing rule, while many callers write at once.
 // With -short, as in .ci/run, one voter gets the first load.
 func TestVotersUnderAMemoryCap(t *testing.T) {
 	loads := []capLoad{
-		{"large_values", false, kv.MaxValue, 1},
-		{"small_values", false, 10, 100},
-		{"small_tasks", true, 10, 100},
-		{"large_tasks", true, 100_000, 1},
+		{"large_values", false, kv.MaxValue, 1, 2},
+		{"small_values", false, 10, 100, 100},
+		{"small_tasks", true, 10, 100, 0},
+		{"large_tasks", true, 100_000, 1, 0},
 	}
 	voters, callers, memoryBytes := 3, 12, sizesOf(t, statefulSet).memoryBytes
 	if testing.Short() {
@@ -102,13 +103,11 @@ func testCap(t *testing.T, c *cluster, load capLoad, callers int) {
 	_, err = q.Wait(working, first)
 	require.NoError(t, err)
 
-	_, err = client.KV("").Txn(ctx, func(tx *kv.Tx) error {
-		for i := range min(2*load.perCall, 128) {
-			tx.Delete(numberedKey(i))
-		}
-		return nil
-	})
-	require.NoError(t, err)
+	// The usage includes the index of dropped changes, which varies by up to 1 MiB as keys change.
+	// A load of keys therefore frees about 2 MiB.
+	require.NoError(t, concurrently(load.callsToFree, 1, func(call int) error {
+		return load.forKeys(c, call, func(tx *kv.Tx, key string) { tx.Delete(key) })
+	}))
 	c.await("room for tasks", func() bool {
 		err = load.add(c, q, 1<<20)
 		return !load.tasks || !errors.Is(err, workqueue.ErrFull)
@@ -123,10 +122,14 @@ func (l capLoad) add(c *cluster, q *workqueue.Queue[[]byte], call int) error {
 		_, err := q.SubmitSlice(c.ctx, slices.Repeat([][]byte{value}, l.perCall))
 		return err
 	}
+	return l.forKeys(c, call, func(tx *kv.Tx, key string) { tx.Put(key, value) })
+}
 
+// forKeys applies op to the keys of a call, in one transaction.
+func (l capLoad) forKeys(c *cluster, call int, op func(tx *kv.Tx, key string)) error {
 	_, err := c.client.KV("").Txn(c.ctx, func(tx *kv.Tx) error {
 		for i := range l.perCall {
-			tx.Put(numberedKey(call*l.perCall+i), value)
+			op(tx, numberedKey(call*l.perCall+i))
 		}
 		return nil
 	})
