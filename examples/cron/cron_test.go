@@ -13,7 +13,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestEachTickIsOneTaskThoughLeadersDie(t *testing.T) {
-	testsize.Large(t)
+	testsize.Medium(t)
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out), "%s", &out)
 	require.Equal(t, "the leader is killed\nthe leader is killed\n21 ticks, one task each\n", out.String())

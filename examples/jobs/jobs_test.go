@@ -49,7 +49,7 @@ func post(t *testing.T, addr, path, field, value string) int {
 }
 
 func TestAKilledWorkerLosesNoTask(t *testing.T) {
-	testsize.Large(t)
+	testsize.Medium(t)
 	t.Parallel()
 	addrs := proc.FreeAddrs(t, 2)
 	workerEnv := []string{"CLATTER_LISTEN=" + addrs[0], "CLATTER_DIR=" + t.TempDir()}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestAnOrderSurvivesItsNodeAndADeclinedOneIsUndone(t *testing.T) {
-	testsize.Large(t)
+	testsize.Medium(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var out bytes.Buffer

@@ -107,7 +107,7 @@ func (ts *terminals) now() int {
 }
 
 func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
-	testsize.Large(t)
+	testsize.Medium(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	ts := &terminals{t: t, ctx: ctx, dir: t.TempDir(), addrs: freeAddrs(t, "a", "b", "c"), more: make(chan struct{})}

@@ -13,7 +13,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestShardsFollowAJoinAndADeath(t *testing.T) {
-	testsize.Large(t)
+	testsize.Medium(t)
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out), "%s", &out)
 	require.Regexp(t, `start +\[[abc ]{23}\].*\nd joins +\[.*d.*\].*\nb dies +\[[acd ]{23}\]`, out.String())

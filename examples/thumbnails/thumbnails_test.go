@@ -14,7 +14,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestAllPicturesBecomeSmallAndTheTornOneIsNamed(t *testing.T) {
-	testsize.Large(t)
+	testsize.Medium(t)
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out, io.Discard), "%s", &out)
 	require.Contains(t, out.String(), "120 thumbnails")

@@ -37,7 +37,7 @@ func Medium(t testing.TB) {
 }
 
 // Large skips the test unless CLATTER_TESTS is set or -run selects it. Use it from about 0.3 s, if
-// [Pick] cannot make the test smaller. Examples, and the main test of a guarantee or a format, stay in the default run.
+// [Pick] cannot make the test smaller. Every public package and every example must keep a test in the default run.
 func Large(t testing.TB) {
 	t.Helper()
 	Medium(t)
