@@ -39,7 +39,7 @@ jobs:
       - shell: bash
         run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"
       - name: Keep only the builds that this run has used
-        run: find ~/.cache/go-build -type f -mmin +180 -delete # Go marks a used file at most once an hour
+        run: find ~/.cache/go-build -mindepth 2 -maxdepth 2 -mmin +180 -exec rm -rf {} + # Go marks a used entry at most once an hour
       - name: Report failed steps
         if: ${{ !cancelled() }}
         run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY"
