@@ -4,7 +4,7 @@ import re
 
 from kube import CHECKOUT
 
-PAGES = "\n".join((CHECKOUT / page).read_text() for page in ("docs/operate/kubernetes.md", "docs/runbooks/kubernetes.md"))
+PAGES = "\n".join((CHECKOUT / f"docs/{folder}/kubernetes.md").read_text() for folder in ("operate", "runbooks"))
 POINTER = "docs/runbooks/kubernetes.md#when-no-pod-is-ready"
 
 
