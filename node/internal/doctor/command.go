@@ -19,13 +19,13 @@ var (
 // is the subcommand with its flags, such as "tasks list --state dead", and args are its arguments.
 func Command(verb string, args ...string) string {
 	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
-		return "'clatter " + verb + " --" + shellWords(args) + "'"
+		return "'clatter " + verb + " --" + ShellWords(args) + "'"
 	}
 	flags := strings.Index(verb, " --")
 	if flags < 0 {
 		flags = len(verb)
 	}
-	return "'clatter " + verb[:flags] + shellWords(args) + verb[flags:] + "'"
+	return "'clatter " + verb[:flags] + ShellWords(args) + verb[flags:] + "'"
 }
 
 // WithFlags adds flags, which are the words of a command line, to each command in a finding's Action
@@ -35,12 +35,12 @@ func WithFlags(action string, flags []string) string {
 		if strings.HasSuffix(line, " --help'") && !strings.Contains(line, " -- ") {
 			return line
 		}
-		return "'clatter" + shellWords(flags) + strings.TrimPrefix(line, "'clatter")
+		return "'clatter" + ShellWords(flags) + strings.TrimPrefix(line, "'clatter")
 	})
 }
 
-// shellWords quotes each argument for a shell, and puts a space before it.
-func shellWords(args []string) string {
+// ShellWords quotes each argument for a shell, and puts a space before it.
+func ShellWords(args []string) string {
 	var b strings.Builder
 	for _, arg := range args {
 		switch {

@@ -60,9 +60,10 @@ type examination struct {
 	backlogs map[string]backlog // by queue
 	now      time.Time
 
-	refused      map[string]string // what differs, by member
-	locks        []lock.Info       // replace those of State, unless nil
-	groups       []inspect.Task    // final tasks that wait
+	refused      map[string]string  // what differs, by member
+	locks        []lock.Info        // replace those of State, unless nil
+	groups       []inspect.Task     // final tasks that wait
+	schedules    []inspect.Schedule // whose last run has failed
 	sagas        []saga.Info
 	shards       []shard.Status
 	outboxes     []outbox.Status
@@ -99,6 +100,7 @@ func (e *examination) diagnose() []Finding {
 		e.checkMemorySetting()
 		e.checkQueues()
 		e.checkGroups()
+		e.checkSchedules()
 		e.checkLocks()
 		e.checkSagas()
 		e.checkShards()

@@ -26,7 +26,7 @@ func (d *Doctor) readQueues(ctx context.Context, e *examination) error {
 	if err := inside.AllQueues(ctx, d.node, e.State); err != nil {
 		return err
 	}
-	return cmp.Or(d.readBacklogs(ctx, e), d.readGroups(ctx, e))
+	return cmp.Or(d.readBacklogs(ctx, e), d.readGroups(ctx, e), d.readSchedules(ctx, e))
 }
 
 // readBacklogs asks why the ready tasks of queues wait.
