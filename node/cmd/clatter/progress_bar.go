@@ -9,21 +9,40 @@ import (
 	"time"
 )
 
-// progressBar shows the steps of a transfer on standard error, if that is a terminal.
+// progressBar shows the steps of a transfer or a search on standard error, if that is a terminal.
 type progressBar struct {
-	out  io.Writer // nil if nothing is shown
-	stop func()
+	out   io.Writer // nil if nothing is shown
+	stop  func()
+	style barStyle
 
 	mu          sync.Mutex // guards what follows
 	step        string     // "" while there is nothing to show
 	began       time.Time
-	done, total int64 // bytes; total is 0 if unknown
+	done, total int64 // total is 0 if unknown
+	drawn       bool
 	ended       bool
 }
 
-// newProgress returns a bar that is hidden until begin. Call end before printing anything else.
-func (a *app) newProgress() *progressBar {
-	p := &progressBar{stop: func() {}}
+// barStyle is how a bar looks.
+type barStyle struct {
+	amount func(int64) string // formats done and total
+	delay  time.Duration      // a step that is shorter is not shown
+	erase  bool               // the bar disappears at its end
+}
+
+// newProgress returns a bar for bytes that is hidden until begin. Call end before printing anything else.
+func (a *app) newProgress() *progressBar { return a.newBar(barStyle{amount: byteSize}) }
+
+// newTaskProgress begins a bar for tasks that appears only if the step is slow, and that end erases.
+func (a *app) newTaskProgress(step string) *progressBar {
+	tasks := func(n int64) string { return countOf(int(n), "task") }
+	p := a.newBar(barStyle{amount: tasks, delay: 500 * time.Millisecond, erase: true})
+	p.begin(step)
+	return p
+}
+
+func (a *app) newBar(style barStyle) *progressBar {
+	p := &progressBar{stop: func() {}, style: style}
 	if !isTerminal(a.stderr) || os.Getenv("TERM") == "dumb" {
 		return p
 	}
@@ -71,13 +90,17 @@ func (c *byteCounter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// end leaves the last state of the bar on its line. It may be called again.
+// end leaves the last state of the bar on its line, or erases it. It may be called again.
 func (p *progressBar) end() {
 	p.stop()
 	p.update(func() {})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.out != nil && p.step != "" && !p.ended {
+	switch {
+	case !p.drawn || p.ended:
+	case p.style.erase:
+		_, _ = io.WriteString(p.out, "\r\x1b[K")
+	default:
 		_, _ = io.WriteString(p.out, "\n")
 	}
 	p.ended = true
@@ -88,17 +111,19 @@ func (p *progressBar) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	change()
-	if p.out == nil || p.step == "" || p.ended {
+	if p.out == nil || p.step == "" || p.ended || time.Since(p.began) < p.style.delay {
 		return
 	}
+	p.drawn = true
 	line := p.step
 	switch done := min(p.done, p.total); {
 	case p.total > 0:
 		const width = 24
 		filled := int(done * width / p.total)
-		line += fmt.Sprintf(" [%s%s] %3d%%  %s of %s", strings.Repeat("=", filled), strings.Repeat(" ", width-filled), done*100/p.total, byteSize(done), byteSize(p.total))
+		line += fmt.Sprintf(" [%s%s] %3d%%  %s of %s", strings.Repeat("=", filled), strings.Repeat(" ", width-filled),
+			done*100/p.total, p.style.amount(done), p.style.amount(p.total))
 	case p.done > 0:
-		line += " " + byteSize(p.done)
+		line += " " + p.style.amount(p.done)
 	}
 	line += "  " + elapsedSince(p.began)
 	columns, _, _ := terminalSize(p.out)

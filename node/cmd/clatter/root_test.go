@@ -28,4 +28,5 @@ func TestShellsGetCompletionScripts(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, shell{}.ok(t, "completion", "bash"), "__start_clatter")
 	require.Contains(t, shell{}.ok(t, "__complete", "status", "--pace", ""), "lan\nfast\nwan\n")
+	require.Contains(t, shell{}.ok(t, "__complete", "tasks", "follow", "mail", "--from", ""), "now\noldest\n")
 }

@@ -15,7 +15,8 @@ func init() { register(schedulesCommand) }
 
 func schedulesCommand(a *app) *cobra.Command {
 	return listByDefault(&cobra.Command{Use: "schedules", Aliases: []string{"schedule"}, Short: "List, pause, run and remove schedules"},
-		schedulesListCommand(a, "list"), schedulesPauseCommand(a), schedulesResumeCommand(a), schedulesRunCommand(a), schedulesRemoveCommand(a, "remove"))
+		schedulesListCommand(a, "list"), schedulesRunsCommand(a), schedulesPauseCommand(a), schedulesResumeCommand(a),
+		schedulesRunCommand(a), schedulesRemoveCommand(a, "remove"))
 }
 
 func scheduleNames(ctx context.Context, n *node.Node, args []string, _ string) (names []string) {
@@ -27,7 +28,7 @@ func scheduleNames(ctx context.Context, n *node.Node, args []string, _ string) (
 }
 
 func schedulesTable(all []inspect.Schedule) *table {
-	t := newTable("QUEUE", "NAME", "SCHEDULE", "LAST TICK", "NEXT TICK", "STATE")
+	t := newTable("QUEUE", "NAME", "SCHEDULE", "LAST TICK", "NEXT TICK", "STATE", "LAST OUTCOME")
 	t.empty = "No schedules."
 	for _, s := range all {
 		state := cell{text: "active"}
@@ -36,7 +37,7 @@ func schedulesTable(all []inspect.Schedule) *table {
 		} else if s.Overdue {
 			state = cell{"overdue", red}
 		}
-		t.add(s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state)
+		t.add(s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, stateCell(s.LastRun.State))
 	}
 	return t
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,9 +17,12 @@ import (
 func init() { register(tasksCommand) }
 
 func tasksCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "tasks", Aliases: []string{"task"}, GroupID: groupData, Short: "List, show, submit, cancel, redrive and purge tasks"}
+	cmd := &cobra.Command{
+		Use: "tasks", Aliases: []string{"task"}, GroupID: groupData,
+		Short: "List, search, follow, submit, cancel, redrive and purge tasks",
+	}
 	cmd.AddCommand(tasksListCommand(a), tasksShowCommand(a), tasksSubmitCommand(a), tasksRunCommand(a), tasksCancelCommand(a),
-		tasksRescheduleCommand(a), tasksRedriveCommand(a), tasksPurgeCommand(a))
+		tasksRescheduleCommand(a), tasksRedriveCommand(a), tasksPurgeCommand(a), tasksErrorsCommand(a), tasksFollowCommand(a))
 	return cmd
 }
 
@@ -33,48 +37,68 @@ func (a *app) completeTask(states ...string) cobra.CompletionFunc {
 	})
 }
 
-func taskState(t *inspect.Task) cell {
-	colors := map[string]color{"dead": red, "retry": yellow, "running": green}
-	return cell{t.State, colors[t.State]}
+func taskState(t *inspect.Task) cell { return stateCell(t.State) }
+
+// stateCell colors the state of a task, or of a run of a schedule.
+func stateCell(state string) cell {
+	colors := map[string]color{"dead": red, "retry": yellow, "skipped": yellow, "running": green}
+	return cell{state, colors[state]}
 }
 
 func tasksListCommand(a *app) *cobra.Command {
 	var search inspect.Search
 	cmd := &cobra.Command{
 		Use: "list QUEUE", Aliases: []string{"ls"}, Short: "List the tasks of a queue, the oldest first or with --newest",
-		Example: "  clatter tasks list mail --state dead,retry\n  clatter tasks list mail --key customer-7\n  clatter tasks list mail --newest --payloads",
-		Args:    argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		Example: `  clatter tasks list mail --state dead,retry
+  clatter tasks list mail --key customer-7 --state all
+  clatter tasks list mail --payload 4711
+  clatter tasks list mail --error "connection refused"
+  clatter tasks list mail --newest --payloads`,
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		if err := rejectEmpty(cmd.Flags(), "state", "key", "group"); err != nil {
 			return err
 		}
+
+		// A key finds the finished tasks that have freed it only if the search names states.
+		history := namesAllStates(search.States) || search.Err != "" || search.Payload != ""
+		if history && len(search.States) == 0 {
+			search.States = inspect.States
+		}
+		search.States = expandAll(search.States, inspect.States)
+
 		page, err := a.searchTasks(ctx, in, args[0], search)
 		if err != nil {
 			return err
 		}
-		if err := a.print(page, tasksTable(page.Tasks, search.Payloads)); err != nil {
+		if err := a.print(page, tasksTable(page.Tasks, search.Payloads, history)); err != nil {
 			return err
 		}
+
 		if page.Next != "" && !a.wantsJSON() {
 			a.note("There may be more: add --from %s, or --limit 0 for all.", page.Next)
 		}
+		if search.Key != "" && len(search.States) == 0 {
+			return a.noteFinishedMatches(ctx, in, args[0], search, page.Tasks)
+		}
 		return nil
 	}))
+
 	flags := cmd.Flags()
-	listFlag(flags, &search.States, "state", "only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled, expired")
+	listFlag(flags, &search.States, "state",
+		"only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled, expired, or all")
 	flags.BoolVar(&search.Newest, "newest", false, "list the newest first")
-	flags.BoolVar(&search.Payloads, "payloads", false, "show the payloads of unfinished and dead tasks; -o json has them in full")
-	flags.StringVar(&search.Key, "key", "", "only tasks with this order, unique or fair `key`")
-	flags.DurationVar(&search.Older, "older-than", 0, "only tasks submitted at least this long ago")
-	flags.StringVar(&search.Group, "group", "", "only the members of the group with this `ID`")
+	flags.BoolVar(&search.Payloads, "payloads", false, "show the payloads that are kept; -o json has them in full")
+	addSearchFlags(cmd, &search)
 	flags.StringVar(&search.From, "from", "", "begin with the task of this `ID`")
 	flags.IntVar(&search.Limit, "limit", 100, "at most this `number` of tasks; 0 is all")
-	completeWith(cmd, "state", inspect.States...)
+	completeWith(cmd, "state", slices.Concat(inspect.States, []string{allStates})...)
 	return cmd
 }
 
-func tasksTable(tasks []inspect.Task, payloads bool) *table {
+// tasksTable lists tasks. With freedKeys, a task that has no other key shows the unique key that it had.
+func tasksTable(tasks []inspect.Task, payloads, freedKeys bool) *table {
 	columns := []string{"ID", "STATE", "ATTEMPTS", "AGE", "NODE", "KEY", "RUN TIME", "LAST ERROR", "DETAIL"}
 	if payloads {
 		columns = append(columns, "PAYLOAD")
@@ -86,13 +110,22 @@ func tasksTable(tasks []inspect.Task, payloads bool) *table {
 		if task.RunTime > 0 {
 			ran = shortDuration(task.RunTime)
 		}
+		key := cmp.Or(task.OrderKey, task.UniqueKey, task.FairKey)
+		if freedKeys {
+			key = anyKey(&task)
+		}
 		row := []any{
-			task.ID, taskState(&task), task.Attempts, ageOf(task.Submitted), task.Node, cmp.Or(task.OrderKey, task.UniqueKey, task.FairKey),
+			task.ID, taskState(&task), task.Attempts, ageOf(task.Submitted), task.Node, key,
 			ran, excerpt(task.Err), task.Why, excerpt(string(task.Payload)),
 		}
 		t.add(row[:len(columns)]...)
 	}
 	return t
+}
+
+// anyKey returns the key that identifies a task best, even if the task has freed it.
+func anyKey(t *inspect.Task) string {
+	return cmp.Or(t.OrderKey, t.UniqueKey, t.FreedUniqueKey, t.FairKey)
 }
 
 // excerpt returns the first line of a text. Of a long line it keeps both ends, since the cause of a
@@ -104,24 +137,6 @@ func excerpt(text string) string {
 		return string(runes[:half]) + "..." + string(runes[len(runes)-half:])
 	}
 	return line
-}
-
-// searchTasks joins pages up to the search's limit, where 0 is none. Each page has --timeout.
-func (a *app) searchTasks(ctx context.Context, in *inspect.Inspector, queue string, s inspect.Search) (inspect.Page, error) {
-	all, limit := inspect.Page{Tasks: []inspect.Task{}}, s.Limit
-	for {
-		s.Limit = limit - len(all.Tasks)
-		if limit == 0 {
-			s.Limit = inspect.MaxPage
-		}
-		ctx, cancel := a.bounded(ctx)
-		page, err := in.Tasks(ctx, queue, s)
-		cancel()
-		all.Tasks, all.Next, s.From = append(all.Tasks, page.Tasks...), page.Next, page.Next
-		if err != nil || all.Next == "" || (limit > 0 && len(all.Tasks) == limit) {
-			return all, err
-		}
-	}
 }
 
 func tasksShowCommand(a *app) *cobra.Command {
@@ -163,6 +178,7 @@ func (a *app) printTask(t *inspect.Task) error {
 	addIfSet(facts, "Priority", t.Priority)
 	addIfSet(facts, "Order key", t.OrderKey)
 	addIfSet(facts, "Unique key", t.UniqueKey)
+	addIfSet(facts, "Freed unique key", t.FreedUniqueKey)
 	addIfSet(facts, "Fair key", t.FairKey)
 	addIfSet(facts, "Group", t.Group)
 	addIfSet(facts, "Group's queue", t.GroupQueue)

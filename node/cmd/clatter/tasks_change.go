@@ -61,8 +61,10 @@ func tasksCancelCommand(a *app) *cobra.Command {
 	unfinished := []string{"ready", "scheduled", "retry", "waiting", "running"}
 	cmd := &cobra.Command{
 		Use: "cancel QUEUE [ID...]", Short: "Cancel unfinished tasks, including running ones",
-		Example: "  clatter tasks cancel mail d1f d20\n  clatter tasks cancel mail --key customer-7",
-		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask(unfinished...),
+		Example: `  clatter tasks cancel mail d1f d20
+  clatter tasks cancel mail --key customer-7
+  clatter tasks cancel mail --error "no such mailbox"`,
+		Args: argCount(1, -1), ValidArgsFunction: a.completeTask(unfinished...),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		if len(args) == 2 && !filtersTasks(cmd) {
@@ -79,6 +81,7 @@ func tasksCancelCommand(a *app) *cobra.Command {
 		})
 	}))
 	s.addUnfinished(cmd, "all unfinished ones")
+	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	cmd.Flags().StringVar(&reason, "reason", operatorReason, "`text` that becomes the task's error")
 	return cmd
 }
@@ -109,7 +112,12 @@ type taskSelection struct {
 	all bool
 
 	purge, redrive bool // these changes leave some of the selected tasks alone
+
+	confirmed int // the most tasks that a change by text may affect; see confirmMatches
 }
+
+// byText reports whether the selection searches errors or payloads.
+func (s *taskSelection) byText() bool { return s.ErrContains != "" || s.PayloadContains != "" }
 
 func (s *taskSelection) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -136,7 +144,8 @@ func (s *taskSelection) addUnfinished(cmd *cobra.Command, defaultStates string) 
 }
 
 func filtersTasks(cmd *cobra.Command) bool {
-	return slices.ContainsFunc([]string{"state", "key", "order-key", "group", "older-than", "limit"}, cmd.Flags().Changed)
+	filters := []string{"state", "key", "order-key", "group", "older-than", "limit", "error", "payload"}
+	return slices.ContainsFunc(filters, cmd.Flags().Changed)
 }
 
 // completeUnfinished is complete for a command that applies to some states only. It insists on a
@@ -162,22 +171,48 @@ func (s *taskSelection) completeUnfinished(cmd *cobra.Command, ids []string, sta
 // search finds the selected tasks.
 func (s *taskSelection) search(ids []string, limit int) inspect.Search {
 	return inspect.Search{
-		States: s.States, IDs: ids, Key: s.Key, OrderKey: s.OrderKey, Group: string(s.Group), Older: s.Older, Purgeable: s.purge, Limit: limit,
+		States: s.States, IDs: ids, Key: s.Key, OrderKey: s.OrderKey, Group: string(s.Group), Older: s.Older,
+		Err: s.ErrContains, Payload: s.PayloadContains, Purgeable: s.purge, Limit: limit,
 	}
 }
 
 // sweep changes the selected tasks and reports the result; see reportSweep.
 func (a *app) sweep(ctx context.Context, in *inspect.Inspector, s *taskSelection, args []string, verb, otherwise string,
-	change func(context.Context, string, workqueue.Filter) (int, error),
+	change taskChange,
 ) error {
 	obstacles := a.obstacles(ctx, in, s, args)
-	ctx, cancel := a.bounded(ctx)
-	defer cancel()
-	n, err := change(ctx, args[0], s.Filter)
+	n, err := a.applyChange(ctx, s, args[0], change)
 	if err != nil {
 		return err
 	}
 	return a.reportSweep(s, verb, args[0], n, obstacles, otherwise)
+}
+
+// taskChange changes the tasks of a queue that a filter selects, and returns how many.
+type taskChange func(ctx context.Context, queue string, f workqueue.Filter) (int, error)
+
+// textChangeWait is the default of --timeout for a change by text, which is one call that searches the whole queue.
+const textChangeWait = time.Hour
+
+// applyChange calls change with the selection. A change by text is limited to the confirmed number of tasks.
+func (a *app) applyChange(ctx context.Context, s *taskSelection, queue string, change taskChange) (int, error) {
+	if !s.byText() {
+		ctx, cancel := a.bounded(ctx)
+		defer cancel()
+		return change(ctx, queue, s.Filter)
+	}
+	if s.confirmed == 0 { // as a Limit, it would mean all
+		return 0, nil
+	}
+
+	bar := a.newTaskProgress("Changing " + countOf(s.confirmed, "task"))
+	defer bar.end()
+	ctx, cancel := a.boundedBy(ctx, textChangeWait)
+	defer cancel()
+
+	filter := s.Filter
+	filter.Limit = s.confirmed
+	return change(ctx, queue, filter)
 }
 
 // obstacles says for each named task that the selection will miss why that is. It is called before
@@ -206,6 +241,10 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 			continue
 		case time.Since(named.Tasks[i].Submitted) < s.Older:
 			why = "is newer than --older-than"
+		case !strings.Contains(named.Tasks[i].Err, s.ErrContains):
+			why = "does not have that --error"
+		case s.PayloadContains != "" && named.Tasks[i].State != "running" && slices.Contains(s.States, named.Tasks[i].State):
+			why = "does not match that --payload, or another filter"
 		case (s.Key != "" || s.Group != "") && slices.Contains(s.States, named.Tasks[i].State):
 			why = "does not have that --key or --group"
 		case named.Tasks[i].State == "running":
@@ -244,7 +283,8 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 	s := taskSelection{redrive: true}
 	cmd := &cobra.Command{
 		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; without IDs all that have not expired, after asking",
-		Args: argCount(1, -1), ValidArgsFunction: a.completeTask("dead"),
+		Example: "  clatter tasks redrive mail d1f d20\n  clatter tasks redrive mail --error \"connection refused\"",
+		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask("dead"),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		err := s.complete(cmd, args[1:])
@@ -255,22 +295,31 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 		if note := inspect.RedriveNote(args[0]); note != "" {
 			a.note("%s", note)
 		}
-		if err == nil && len(s.IDs) == 0 {
+		if err == nil && (len(s.IDs) == 0 || s.byText()) {
 			err = a.confirmSweep(ctx, in, &s, "Redrive", args)
 		}
 		if err != nil {
 			return err
 		}
-		selected, _ := a.searchTasks(ctx, in, args[0], s.search(args[1:], inspect.MaxPage)) // only for the note
-		return a.sweep(ctx, in, &s, args, "Redrove", inspect.StaysDead, func(ctx context.Context, queue string, f workqueue.Filter) (int, error) {
-			n, err := in.Redrive(ctx, queue, f)
-			if err == nil && len(s.IDs) == 0 && n < len(selected.Tasks) && (s.Limit == 0 || n < s.Limit) {
-				a.note("Some tasks stay dead: the deadline has passed (name them, or use --expired), %s.", inspect.StaysDead)
-			}
-			return n, err
-		})
+
+		selected := s.confirmed // only for the note
+		if !s.byText() {
+			page, _ := a.searchTasks(ctx, in, args[0], s.search(args[1:], inspect.MaxPage))
+			selected = len(page.Tasks)
+		}
+		obstacles := a.obstacles(ctx, in, &s, args)
+		n, err := a.applyChange(ctx, &s, args[0], in.Redrive)
+		if err != nil {
+			return err
+		}
+
+		if len(s.IDs) == 0 && n < selected && (s.Limit == 0 || n < s.Limit) {
+			a.note("Some tasks stay dead: the deadline has passed (name them, or use --expired), %s.", inspect.StaysDead)
+		}
+		return a.reportSweep(&s, "Redrove", args[0], n, obstacles, inspect.StaysDead)
 	}))
 	s.add(cmd)
+	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	cmd.Flags().BoolVar(&expired, "expired", false, "the tasks that missed their deadline, instead of those that failed")
 	return cmd
 }
@@ -279,8 +328,10 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 	s := taskSelection{purge: true}
 	cmd := &cobra.Command{
 		Use: "purge QUEUE [ID...]", Aliases: []string{"delete", "rm"}, Short: "Delete tasks that are not running; without IDs the dead ones",
-		Example: "  clatter tasks purge mail --older-than 7d\n  clatter tasks purge mail --state ready,scheduled",
-		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask(),
+		Example: `  clatter tasks purge mail --older-than 7d
+  clatter tasks purge mail --error "no such mailbox"
+  clatter tasks purge mail --state ready,scheduled`,
+		Args: argCount(1, -1), ValidArgsFunction: a.completeTask(),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		if err := s.complete(cmd, args[1:]); err != nil {
@@ -305,6 +356,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		return a.sweep(ctx, in, &s, args, "Purged", stateChanged, in.Purge)
 	}))
 	s.add(cmd)
+	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default dead, or any with IDs)")
 	completeWith(cmd, "state", inspect.States...)
 	return cmd

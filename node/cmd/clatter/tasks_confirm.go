@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,8 +13,14 @@ import (
 // maxCountedTasks limits the search for the number in a confirmation.
 const maxCountedTasks = 10_000
 
+// exceptKeptDead ends the question before a redrive.
+const exceptKeptDead = ", except any that another task or a deadline keeps dead"
+
 // confirmSweep counts the tasks that a change will affect, and asks.
 func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSelection, verb string, args []string) error {
+	if s.byText() {
+		return a.confirmMatches(ctx, in, s, verb, args)
+	}
 	if a.yes {
 		return nil
 	}
@@ -39,9 +46,55 @@ func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSe
 
 	except := ""
 	if s.redrive && (n > 0 || more) { // no list shows what the redrive will find in its way
-		except = ", except any that another task or a deadline keeps dead"
+		except = exceptKeptDead
 	}
 	return a.confirm(ctx, "%s %s of %s%s", verb, what, display.Quote(args[0]), except)
+}
+
+// confirmMatches is confirmSweep for a selection by text. It counts every match, also with --yes, and sets
+// s.confirmed. It does not ask if nothing matches.
+func (a *app) confirmMatches(ctx context.Context, in *inspect.Inspector, s *taskSelection, verb string, args []string) error {
+	search := s.search(args[1:], 0)
+	filter, queue := describeSearch(search), display.Quote(args[0])
+	tally, err := a.tallyTasks(ctx, in, args[0], search)
+	if err != nil {
+		return err
+	}
+	matches := tally.Tasks
+	if matches == 0 {
+		a.note("No task of %s matches (%s).", queue, filter)
+		return nil
+	}
+
+	// Expired tasks are dead too, but a redrive takes them only by ID or with --expired.
+	if s.redrive && len(s.IDs) == 0 && !slices.Contains(s.States, "expired") {
+		search.States = []string{"expired"}
+		expired, err := a.tallyTasks(ctx, in, args[0], search)
+		if err != nil {
+			return err
+		}
+		if expired.Tasks > 0 {
+			a.note("This leaves out %s whose deadline has passed; see --expired.", countOf(expired.Tasks, "matching task"))
+		}
+		if matches -= expired.Tasks; matches <= 0 {
+			return nil
+		}
+	}
+
+	n, what := matches, countOf(matches, "task")
+	if s.Limit > 0 && s.Limit < matches {
+		n, what = s.Limit, fmt.Sprintf("the oldest %d of %s", s.Limit, what)
+	}
+	switch {
+	case !s.redrive:
+		err = a.confirm(ctx, "%s %s (%s) of %s", verb, what, filter, queue)
+	case len(s.IDs) == 0: // a redrive of named tasks never asks
+		err = a.confirm(ctx, "%s %s (%s) of %s%s", verb, what, filter, queue, exceptKeptDead)
+	}
+	if err == nil {
+		s.confirmed = n
+	}
+	return err
 }
 
 // countSweep counts the tasks that a change will affect. more reports that it has stopped before the end of the queue.

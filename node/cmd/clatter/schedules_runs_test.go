@@ -1,0 +1,55 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node/internal/doctor"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+func TestAScheduleShowsItsRunsAndDoctorNotesAFailedOne(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		m := newMailRig(p)
+		const period = 10 * time.Second
+		payload := func(time.Time) string { return "digest" }
+		require.NoError(p, m.queue.Cron(p.Context(), "digest", workqueue.Every(period), payload, workqueue.RunOnce,
+			workqueue.Unique("digest", 0)))
+		require.Equal(p, "[]\n", m.exits(exitOK, "schedules", "runs", "mail", "digest", "-o=json").stdout)
+		m.exits(exitNotFound, "schedules", "runs", "mail", "digets")
+
+		m.finish(nil)
+		time.Sleep(3*period + time.Second)
+		require.NoError(p, m.queue.PauseCron(p.Context(), "digest"))
+		m.finish(dies("no\ttemplate"))
+		dead := m.kept("dead")[0]
+		require.Regexp(p, fmt.Sprintf(`^TICK.*\n\S+ +done .*\n\S+ +dead +%s +no\\ttemplate\n\S+ +skipped +- +2 ticks .* task %[1]s .*\n$`, dead),
+			m.exits(exitOK, "schedules", "runs", "mail", "digest").stdout)
+		require.Regexp(p, `STATE +LAST OUTCOME\n.* paused +dead\n`, m.exits(exitOK, "schedules", "list").stdout)
+
+		// The schedule remembers the outcome of a task that is gone.
+		m.exits(exitOK, "tasks", "purge", "mail", "-y")
+		require.Contains(p, m.exits(exitOK, "doctor").stdout, `The last run of schedule "digest"`)
+		f := p.finding(m.pod, "schedule_failed")
+		require.Equal(p, doctor.Note, f.Severity)
+		require.Contains(p, f.Action, "schedules runs mail digest'")
+
+		cancelled := p.ok(m.pod, "schedules", "run-now", "mail", "digest")
+		m.exits(exitOK, "tasks", "cancel", "mail", cancelled, "-y")
+		require.NotContains(p, m.exits(exitOK, "doctor").stdout, "The last run")
+
+		backup := p.TempDir() + "/backup"
+		p.ok(m.pod, "backup", "save", backup)
+		p.ok(m.pod, "backup", "restore", backup)
+		require.Regexp(p, `\n\S+ +restored +- +A backup`, m.exits(exitOK, "schedules", "runs", "mail", "digest").stdout)
+		var runs []inspect.ScheduleRun
+		require.NoError(p, json.Unmarshal([]byte(p.ok(m.pod, "schedules", "runs", "mail", "digest", "-o=json")), &runs))
+		require.Len(p, runs, 5)
+		require.Equal(p, 2, runs[2].Skipped)
+	})
+}

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/node/internal/inspect"
+)
+
+// maxErrorHints is how many errors get a command that lists their tasks.
+const maxErrorHints = 5
+
+func tasksErrorsCommand(a *app) *cobra.Command {
+	var search inspect.Search
+	cmd := &cobra.Command{
+		Use: "errors QUEUE", Short: "Count the last errors of dead and retrying tasks, the most frequent first",
+		Long: `Count the last errors of dead and retrying tasks, the most frequent first. Errors count
+as the same if their whole texts are equal. To list, redrive, cancel or purge the tasks
+of an error, give any part of its text to --error of those commands.`,
+		Example: "  clatter tasks errors mail\n  clatter tasks errors mail --state dead --older-than 1h",
+		Args:    argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+	}
+	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		if err := rejectEmpty(cmd.Flags(), "state", "key", "group"); err != nil {
+			return err
+		}
+		if len(search.States) == 0 {
+			search.States = []string{"dead", "retry"}
+		}
+
+		expanded := search
+		expanded.States = expandAll(search.States, inspect.States)
+		tally, err := a.tallyTasks(ctx, in, args[0], expanded)
+		if err != nil {
+			return err
+		}
+
+		counts := errorCounts{Tasks: tally.Tasks, Errors: append([]inspect.ErrorCount{}, tally.Errors...), Other: tally.Other}
+		if err := a.print(counts, counts.tables(search)...); err != nil {
+			return err
+		}
+		if !a.wantsJSON() {
+			a.noteErrorSearches(args[0], search, counts.Errors)
+		}
+		return nil
+	}))
+
+	listFlag(cmd.Flags(), &search.States, "state", "tasks in these `states`, or all (default dead and retry)")
+	addSearchFlags(cmd, &search)
+	completeWith(cmd, "state", slices.Concat(inspect.States, []string{allStates})...)
+	return cmd
+}
+
+// errorCounts is the output of "clatter tasks errors"; see [inspect.Tally].
+type errorCounts struct {
+	Tasks  int                  `json:"tasks"`
+	Errors []inspect.ErrorCount `json:"errors"`
+	Other  int                  `json:"other"`
+}
+
+// tables returns the errors, and a line that accounts for all tasks of the search.
+func (c errorCounts) tables(s inspect.Search) []*table {
+	rows := newTable("TASKS", "ERROR")
+	rows.empty = "No errors."
+	without := c.Tasks - c.Other
+	for _, e := range c.Errors {
+		rows.add(e.Tasks, excerpt(e.Err))
+		without -= e.Tasks
+	}
+
+	line := fmt.Sprintf("Counted %s (%s)", countOf(c.Tasks, "task"), describeSearch(s))
+	if c.Other > 0 {
+		line += fmt.Sprintf(", %d with other errors", c.Other)
+	}
+	if without > 0 {
+		line += fmt.Sprintf(", %d without an error", without)
+	}
+	summary := newTable()
+	summary.add(line + ".")
+	return []*table{rows, summary}
+}
+
+// noteErrorSearches prints the commands that list the tasks of the most frequent errors.
+func (a *app) noteErrorSearches(queue string, s inspect.Search, counts []inspect.ErrorCount) {
+	if len(counts) > maxErrorHints {
+		counts = counts[:maxErrorHints]
+		a.note("To list the tasks of the first %d errors:", maxErrorHints)
+	} else if len(counts) > 0 {
+		a.note("To list the tasks of each error:")
+	}
+
+	for _, e := range counts {
+		s.Err = e.Search
+		if s.Err != "" { // an error may have no printable part
+			a.note("  %s", a.listCommandLine(queue, s))
+		}
+	}
+}

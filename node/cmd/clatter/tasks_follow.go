@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// fromOldest is the value of --from for the empty cursor, because an empty flag is probably an unset variable.
+const fromOldest = "oldest"
+
+// endStates are the values of --state for "clatter tasks follow".
+var endStates = []string{"done", "dead", "discarded", "cancelled", "expired", "succeeded", "failed", allStates}
+
+func tasksFollowCommand(a *app) *cobra.Command {
+	var (
+		states []string
+		from   string
+	)
+	cmd := &cobra.Command{
+		Use: "follow QUEUE", Short: "Print the outcome of each task as it ends, until interrupted",
+		Long: `Print the outcome of each task as it ends, in order, until interrupted. It begins with
+the next task that ends, unless --from says otherwise.
+
+A line has the time, the state, the task's ID, a cursor, and the task's key and error.
+To continue after a line, give its cursor to --from, with the same --state. A line with
+the state "gap" counts the outcomes whose tasks were gone before they could be read.
+With -o json each line is an object, which also has the payload and the result.`,
+		Example: `  clatter tasks follow mail
+  clatter tasks follow mail --state dead --from oldest
+  clatter tasks follow mail --state dead --from "$CURSOR" -o json`,
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+	}
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		for _, state := range states {
+			if !slices.Contains(endStates, strings.ToLower(state)) {
+				return usageErrorf("--state %s: follow applies to these states: %s", display.Quote(state), strings.Join(endStates, ", "))
+			}
+		}
+		return rejectEmpty(cmd.Flags(), "state", "from")
+	}
+	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		if namesAllStates(states) {
+			states = nil
+		}
+		if from == fromOldest {
+			from = ""
+		}
+
+		a.noteMissingQueue(ctx, in, args[0])
+		err := in.Follow(ctx, args[0], from, states, func(e inspect.End) error {
+			return a.printLine(e, "%s", endLine(e))
+		})
+		if interrupted(ctx) {
+			return nil
+		}
+		return err
+	}))
+
+	listFlag(cmd.Flags(), &states, "state", "only these `states`: done, dead, discarded, cancelled, expired (default all)")
+	cmd.Flags().StringVar(&from, "from", workqueue.FromNow, "begin after this `cursor`, or \"oldest\" for the oldest task that is kept")
+	completeWith(cmd, "state", endStates...)
+	completeWith(cmd, "from", workqueue.FromNow, fromOldest)
+	return cmd
+}
+
+// noteMissingQueue explains why a follower of a mistyped queue prints nothing.
+func (a *app) noteMissingQueue(ctx context.Context, in *inspect.Inspector, queue string) {
+	ctx, cancel := a.bounded(ctx)
+	defer cancel()
+	if _, err := in.Tasks(ctx, queue, inspect.Search{Limit: 1}); errors.Is(err, workqueue.ErrNoQueue) {
+		a.note("Queue %s does not exist yet. Waiting for it.", display.Quote(queue))
+	}
+}
+
+// endLine describes an end or a gap. The first four fields have no spaces, so the cursor is always the fourth.
+func endLine(e inspect.End) string {
+	const format = "%s  %-9s  %s  %s"
+	t := e.Task
+	if t == nil {
+		why := "an unknown number of outcomes was missed, because a backup was restored or the queue was deleted"
+		if e.Missed >= 0 {
+			why = "missed " + countOf(e.Missed, "outcome") + " of tasks that are no longer kept, or were redriven"
+		}
+		return fmt.Sprintf(format, time.Now().Format(time.RFC3339), "gap", "-", e.Cursor) + "  " + why
+	}
+
+	line := fmt.Sprintf(format, t.Finished.Local().Format(time.RFC3339), t.State, t.ID, e.Cursor)
+	if key := anyKey(t); key != "" {
+		line += "  key " + display.Quote(key)
+	}
+	if t.Err != "" && t.State != "done" {
+		line += "  " + excerpt(t.Err)
+	}
+	return line
+}
