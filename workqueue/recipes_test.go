@@ -1,6 +1,8 @@
 package workqueue_test
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -31,5 +33,43 @@ func TestTheRecipeForSchedulesOutlivesAKeyThatIsNoValidName(t *testing.T) {
 		schedules, err := q.Crons(t.Context())
 		require.NoError(t, err)
 		require.Len(t, schedules, 1)
+	})
+}
+
+func TestTheRecipeForDeadTasksRepeatsAFailedReactionAndContinuesAfterAGap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		q, err := workqueue.Open[string](n, "emails", workqueue.Config{})
+		require.NoError(t, err)
+		die := func() workqueue.TaskID {
+			id, err := q.Submit(t.Context(), "", workqueue.Delay(time.Hour), workqueue.ExpireAfter(time.Second))
+			require.NoError(t, err)
+			time.Sleep(2 * time.Second)
+			return id
+		}
+
+		var reactions []workqueue.TaskID
+		follow := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			require.NoError(t, reactToDead(ctx, n, q, "follower", func(_ context.Context, task workqueue.TaskInfo) error {
+				reactions = append(reactions, task.ID)
+				if len(reactions) == 2 {
+					return errors.New("the mail server is down")
+				}
+				return nil
+			}))
+		}
+
+		first, second := die(), die()
+		follow()
+		require.Equal(t, []workqueue.TaskID{first, second, second}, reactions)
+
+		_, err = q.Purge(t.Context(), workqueue.Filter{IDs: []workqueue.TaskID{die()}})
+		require.NoError(t, err)
+		last := die()
+		follow()
+		require.Equal(t, []workqueue.TaskID{first, second, second, last}, reactions)
 	})
 }

@@ -183,6 +183,8 @@ type CronState struct {
 	Stamp   uint64 // see CronRecord.Stamp
 	Overdue bool   // no node has dealt with a tick that is long past
 	CronStatus
+
+	LastRun TickRun // the newest run whose task has ended; from version 7 on
 }
 
 func (m *CronState) Fields(k *codec.Coder) {
@@ -193,5 +195,8 @@ func (m *CronState) Fields(k *codec.Coder) {
 		k.Uint64(&m.Stamp)
 		k.Bool(&m.Overdue)
 		k.Element(&m.CronStatus)
+	}
+	if k.Has(version.Seventh) {
+		k.Element(&m.LastRun)
 	}
 }

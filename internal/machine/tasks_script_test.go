@@ -70,9 +70,10 @@ func init() {
 	}
 	verbs["cron"] = func(_ *script, a args) (command.Op, command.Message) {
 		c := &command.Cron{Queue: a.word(0), Name: a.word(1), Schedule: a.option("schedule", ""), Remove: a.has("remove"), New: a.has("new")}
+		c.Seen = a.number(a.option("seen", "0"))
 		for _, tick := range a.list("ticks") {
 			d := uint64(mustDuration(a.t, tick))
-			c.Ticks, c.Tasks = append(c.Ticks, d), append(c.Tasks, command.TaskSpec{Payload: []byte(tick)})
+			c.Ticks, c.Tasks = append(c.Ticks, d), append(c.Tasks, command.TaskSpec{Payload: []byte(tick), Unique: a.option("unique", "")})
 		}
 		return command.OpCron, c
 	}
@@ -162,7 +163,13 @@ func (a args) list(name string) []string {
 func (a args) filter() command.TaskFilter {
 	states, ok := command.TaskStates(a.list("states")...)
 	require.True(a.t, ok)
-	return command.TaskFilter{States: states, OrderKey: a.option("order", ""), Older: a.duration("older"), IDs: a.ids("ids")}
+	if a.has("kept") {
+		states |= command.KeptKeys
+	}
+	return command.TaskFilter{
+		States: states, OrderKey: a.option("order", ""), Older: a.duration("older"), IDs: a.ids("ids"),
+		Err: a.option("error", ""), Payload: a.option("payload", ""),
+	}
 }
 
 func (a args) ids(name string) (all []command.TaskID) {

@@ -64,7 +64,7 @@ type CronInfo struct {
 // CronStatus is a schedule with its last and next tick.
 type CronStatus struct {
 	CronInfo
-	LastTick time.Time // the last tick that was processed, even if a Unique key kept it from creating a task; zero if there is none
+	LastTick time.Time // the last tick that was submitted, or zero; before cluster version 7, also one that a Unique key skipped
 	Next     time.Time // the next tick; zero if the schedule is paused or none is known
 	Paused   bool
 	Overdue  bool // a tick has not been submitted for 2 minutes: no node runs the schedule, or the queue is full

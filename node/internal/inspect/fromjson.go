@@ -47,11 +47,3 @@ func (in *Inspector) encodePayload(ctx context.Context, doc []byte) ([]byte, err
 	}
 	return data, invalidPayload(err)
 }
-
-func (in *Inspector) requireVersion(ctx context.Context, need int) error {
-	res, err := in.ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})
-	if err == nil && int(res.N) < need {
-		return consensus.ErrVersion
-	}
-	return err
-}

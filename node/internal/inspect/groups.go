@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue"
@@ -40,10 +39,7 @@ func (in *Inspector) filterGroups(ctx context.Context, s *Search, f *command.Tas
 	if s.Group == "" && !s.Groups {
 		return nil
 	}
-	have, err := in.clusterVersion(ctx)
-	if err == nil && have < version.Third {
-		return &consensus.VersionError{Need: version.Third, Have: have}
-	}
+	err := in.requireVersion(ctx, version.Third)
 	f.Groups = s.Groups
 	if err == nil && s.Group != "" {
 		if f.Group, err = parseID(s.Group); err == nil && f.Group == 0 {

@@ -57,6 +57,15 @@ func (in *Inspector) clusterVersion(ctx context.Context) (int, error) {
 	return max(int(res.N), version.First), err
 }
 
+// requireVersion returns a [*consensus.VersionError] if the cluster is below a version.
+func (in *Inspector) requireVersion(ctx context.Context, need int) error {
+	have, err := in.clusterVersion(ctx)
+	if err == nil && have < need {
+		return &consensus.VersionError{Need: need, Have: have}
+	}
+	return err
+}
+
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", consensus.ErrInvalid, fmt.Sprintf(format, args...))
 }

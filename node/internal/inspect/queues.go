@@ -36,6 +36,15 @@ type Queue struct {
 
 	OldestRunning time.Duration `json:"oldest_running_ns"`
 	Expired       int           `json:"expired"`
+
+	// Only [Inspector.Queues] and [Inspector.Queue] set these, and only with a leader of build level 7 or more.
+	Cancelled      int `json:"cancelled"`       // that are kept
+	FailedAttempts int `json:"failed_attempts"` // with an error or a lost worker, since cluster version 7
+}
+
+// Total returns the number of tasks that the queue keeps, in any state.
+func (q *Queue) Total() int {
+	return q.Ready + q.Scheduled + q.Waiting + q.Running + q.Retry + q.Dead + q.Done + q.Cancelled
 }
 
 // QueueDetail is a queue with its settings, workers and schedules.
@@ -76,6 +85,8 @@ type Schedule struct {
 	NextTick time.Time `json:"next_tick,omitzero"`
 	Paused   bool      `json:"paused"`
 	Overdue  bool      `json:"overdue"`
+
+	LastRun ScheduleRun `json:"last_run,omitzero"` // the newest whose task has ended; from cluster version 7 on
 }
 
 // Queues returns all durable queues whose names begin with prefix, by name. If a node of the first
@@ -140,6 +151,7 @@ func queueOf(name string, s *command.QueueStats) Queue {
 		Retry: int(s.Retry), Dead: int(s.Dead), Done: int(s.Done), Succeeded: int(s.Succeeded), Failed: int(s.Failed),
 		Undecodable: int(s.Undecodable), Paused: s.Paused, Oldest: time.Duration(s.Oldest), Workers: len(s.Workers), Schedules: len(s.Crons),
 		OldestRunning: time.Duration(s.OldestRunning), Expired: int(s.Expired), Groups: int(s.Groups),
+		Cancelled: int(s.Cancelled), FailedAttempts: int(s.FailedAttempts),
 	}
 }
 
@@ -200,7 +212,30 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 			LastTick: c.LastTick.UTC(), NextTick: c.Next.UTC(), Paused: c.Paused, Overdue: c.Overdue,
 		})
 	}
+	if err := in.addHistory(ctx, &d); err != nil {
+		return QueueDetail{}, fmt.Errorf("queue %s: %w", display.Quote(name), err)
+	}
 	return d, nil
+}
+
+// addHistory adds what the cluster reports and [workqueue.Stats] leaves out.
+func (in *Inspector) addHistory(ctx context.Context, d *QueueDetail) error {
+	var s command.QueueStats
+	if err := in.query(ctx, &command.Query{Kind: command.QueryStats, Name: d.Name}, &s); err != nil {
+		return err
+	}
+	d.Cancelled, d.FailedAttempts = int(s.Cancelled), int(s.FailedAttempts)
+
+	lastRuns := make(map[string]ScheduleRun, len(s.Crons))
+	for i := range s.Crons {
+		if r := &s.Crons[i].LastRun; r.Task != 0 {
+			lastRuns[s.Crons[i].Name] = ScheduleRun{Tick: timeOf(r.Tick), Task: formatID(r.Task), State: r.Outcome()}
+		}
+	}
+	for i := range d.Crons {
+		d.Crons[i].LastRun = lastRuns[d.Crons[i].Name]
+	}
+	return nil
 }
 
 func countsOf(name string, s *workqueue.Stats) Queue {

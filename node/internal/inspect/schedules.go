@@ -9,6 +9,27 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
+// ScheduleRun is what became of a tick; see [workqueue.CronRun].
+type ScheduleRun struct {
+	Tick    time.Time `json:"tick"`
+	Task    string    `json:"task,omitempty"`
+	State   string    `json:"state"`
+	Skipped int       `json:"skipped,omitempty"`
+}
+
+// ScheduleRuns returns the last runs of a schedule, the oldest first.
+func (in *Inspector) ScheduleRuns(ctx context.Context, queue, name string) ([]ScheduleRun, error) {
+	all := []ScheduleRun{}
+	err := in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error {
+		runs, err := q.CronRuns(ctx, name)
+		for _, r := range runs {
+			all = append(all, ScheduleRun{Tick: r.Tick.UTC(), Task: string(r.Task), State: r.State, Skipped: r.Skipped})
+		}
+		return err
+	})
+	return all, err
+}
+
 // PauseSchedule stops the ticks of a schedule.
 func (in *Inspector) PauseSchedule(ctx context.Context, queue, name string) error {
 	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.PauseCron(ctx, name) })

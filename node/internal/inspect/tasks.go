@@ -43,6 +43,8 @@ type Task struct {
 	Failures    []Failure     `json:"failures,omitempty"`
 	Progress    *Progress     `json:"progress,omitempty"`
 
+	FreedUniqueKey string `json:"freed_unique_key,omitempty"` // that it had and no longer holds
+
 	Group      string   `json:"group,omitempty"` // the final task of the group that it is a member of
 	GroupQueue string   `json:"group_queue,omitempty"`
 	Members    *Members `json:"members,omitempty"` // if it is a final task
@@ -51,7 +53,8 @@ type Task struct {
 	Why        string               `json:"why,omitempty"`       // the reason as a sentence
 	WaitsFor   []string             `json:"waits_for,omitempty"` // IDs of tasks, of any queue
 
-	// Only [Inspector.Task] and a Search with Payloads set these; see [ToJSON]. A payload is kept while the task is unfinished or dead.
+	// Only [Inspector.Task] and a Search with Payloads set these; see [ToJSON]. A payload is kept while the task is
+	// unfinished or dead, or if its queue keeps payloads.
 	Payload json.RawMessage `json:"payload,omitempty"`
 	Result  json.RawMessage `json:"result,omitempty"`
 }
@@ -102,17 +105,26 @@ type Search struct {
 
 	Group  string // only the members of this group
 	Groups bool   // only the final tasks of groups
+
+	Err, Payload string // ErrContains and PayloadContains of [workqueue.Filter]; "" is no condition
 }
 
 // Page is part of the result of a Search. It may be short, or empty, while Next is set.
 type Page struct {
 	Tasks []Task `json:"tasks"`
 	Next  string `json:"next,omitempty"` // "" after the last page
+
+	// Examined counts the tasks that were looked at, in any state, so its sum approaches [Queue.Total]. A leader
+	// below build level 7 reports none.
+	Examined int `json:"-"`
 }
 
 const (
 	// MaxPage is the most tasks of a Page.
 	MaxPage = 1000
+
+	// MaxText is the most bytes of each text of a Search.
+	MaxText = command.MaxSearchText
 
 	defaultPage  = 100
 	maxQueries   = 128     // for one page; each looks at 10 000 tasks
@@ -132,6 +144,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	states := States
 	if len(s.States) > 0 {
 		states = s.States
+		q.Filter.States = command.KeptKeys
 	}
 	for _, state := range states {
 		mask, ok := command.TaskStates(state)
@@ -149,7 +162,11 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	if len(s.IDs) > maxIDs {
 		return q, invalid("a search can name %d tasks, not %d", maxIDs, len(s.IDs))
 	}
+	if n := max(len(s.Err), len(s.Payload)); n > MaxText {
+		return q, invalid("the text of a search has %d bytes, at most %d are allowed: search for a part of it", n, MaxText)
+	}
 	q.Filter.OrderKey, q.Filter.Older = s.OrderKey, uint64(s.Older)
+	q.Filter.Err, q.Filter.Payload = s.Err, s.Payload
 	for _, id := range s.IDs {
 		n, err := parseID(id)
 		if err != nil {
@@ -186,6 +203,9 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 	if err == nil {
 		err = in.filterGroups(ctx, s, &q.Filter)
 	}
+	if err == nil && q.Filter.HasText() {
+		err = in.requireVersion(ctx, version.Seventh)
+	}
 	if err != nil {
 		return Page{}, err
 	}
@@ -212,6 +232,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 				page.Tasks = append(page.Tasks, t)
 			}
 		}
+		page.Examined += int(list.Examined)
 		q.Seq = uint64(list.Next)
 		if q.Seq == 0 {
 			return page, nil
@@ -223,7 +244,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 
 // keyFilter returns the test that the tasks in the answer to a search by key must still pass. At cluster version 1,
 // the leader may be of build level 1, which ignores the key. At later versions the answer must stay as it is,
-// because a task can match by a freed unique key, which the answer does not show.
+// because a task can match by a freed unique key, which an older leader's answer does not show.
 func (in *Inspector) keyFilter(ctx context.Context, key string) (func(*command.TaskInfo) bool, error) {
 	all := func(*command.TaskInfo) bool { return true }
 	if key == "" {
@@ -268,6 +289,9 @@ func taskOf(queue string, m *command.TaskInfo) Task {
 		MaxAttempts: int(m.Own.Attempts), Timeout: time.Duration(m.Own.Timeout), Priority: int(m.Priority),
 		Node: m.Node, Err: m.Err, OrderKey: m.OrderKey, UniqueKey: m.Unique, FairKey: d.FairKey,
 		Submitted: timeOf(m.Submitted), Started: timeOf(d.Started), Finished: timeOf(d.Ended), NextAttempt: timeOf(d.Next),
+	}
+	if m.Unique == "" {
+		t.FreedUniqueKey = d.UniqueKey
 	}
 	if d.Wait.Reason == command.WaitRetry {
 		t.State = "retry"

@@ -72,6 +72,13 @@ func (x *task) noteEnd(a *table.Step) {
 	}
 }
 
+// countFailedAttempt counts, from version 7 on, an attempt that has ended with an error or a lost worker.
+func (t *Table) countFailedAttempt(q *queue) {
+	if t.seventh() {
+		q.failedAttempts++
+	}
+}
+
 // noteFailure records the error of the current attempt.
 func (t *Table) noteFailure(a *table.Step, x *task, node, err string) {
 	if a.ClusterVersion < version.Second {

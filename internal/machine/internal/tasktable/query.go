@@ -18,7 +18,7 @@ func (t *Table) query(q *command.Query, now moment) command.Result {
 	case command.QueryStats:
 		stats := t.stats(q.Name, now)
 		if queue := t.queues[q.Name]; queue != nil && q.N != 1 {
-			stats.Crons = queue.schedules(now.wall)
+			stats.Crons = t.schedules(queue, now.wall)
 		}
 		return command.Result{Body: command.Encode(&stats)}
 	case command.QueryTasks, command.QueryNewestTasks:
@@ -80,6 +80,9 @@ func (q *queue) stats(now moment) command.QueueStats {
 		OverdueCrons: q.overdueCrons(now.wall),
 		Oldest:       q.oldestKeyed(now),
 		LostTogether: q.countVictims(now),
+
+		Cancelled:      q.count[command.StateCancelled],
+		FailedAttempts: q.failedAttempts,
 	}
 	if !q.deadApart {
 		s.Settings.DeadRetention = s.Settings.Retention
