@@ -38,6 +38,7 @@ var views = map[string]view{
 	"sessions":   (*dashboard).sessions,
 	"queues":     (*dashboard).queueList,
 	"queue":      (*dashboard).queue,
+	"history":    (*dashboard).history,
 	"steals":     (*dashboard).steals,
 	"tasks":      (*dashboard).tasks,
 	"task":       (*dashboard).task,

@@ -52,6 +52,7 @@ type overviewView struct {
 	Locks    int                     `json:"locks"`
 	Sessions int                     `json:"sessions"`
 	Queues   int                     `json:"queues"`
+	Dead     *deadCount              `json:"dead,omitempty"` // nil if unknown
 	Limits   []node.LimitUsage       `json:"limits"`
 	Points   []clusterPoint          `json:"points"`
 	Events   []event                 `json:"events"`
@@ -64,11 +65,13 @@ func (d *dashboard) overview(ctx context.Context, r request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	members, state := slices.Collect(d.node.Members()), d.recorder.latest().state
+	last := d.recorder.latest()
+	members, state := slices.Collect(d.node.Members()), last.state
 	return overviewView{
 		Raft: s, Members: list[membership.Member]{Rows: members[:min(len(members), maxMembers)], Total: len(members)},
 		Locks: state.Locks.Used, Sessions: state.Sessions.Total, Queues: state.Queues.Total, Limits: state.Limits,
 		Points: d.recorder.charts.clusterPoints(), Events: d.recorder.events.find("", "", 6), Doctor: found,
+		Dead: last.dead,
 	}, nil
 }
 

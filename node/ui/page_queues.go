@@ -35,16 +35,13 @@ type queuesView struct {
 	Schedules []inspect.Schedule `json:"schedules"`
 }
 
-func sampleOf(q *inspect.Queue) queueSample {
-	return queueSample{time.Now(), q.Ready, q.Running, q.Succeeded, q.Failed}
-}
-
 // charted adds a queue's points. The recorder samples only the 100 deepest queues, so current counts
 // become a sample too.
 func (d *dashboard) charted(q inspect.Queue, volatile, current bool, points int) queueRow {
 	key := queueKey(q.Name, volatile)
 	if current {
-		d.recorder.charts.addQueue(key, sampleOf(&q))
+		last := d.recorder.latest()
+		d.recorder.charts.addQueue(key, last.sampleOf(&q, volatile))
 	}
 	return queueRow{q, volatile, d.recorder.charts.queuePoints(key, points)}
 }
@@ -81,7 +78,7 @@ func (d *dashboard) durableQueues(ctx context.Context, prefix, after string) (pa
 			page.Rows = append(page.Rows, inspect.Queue{
 				Name: e.Name, Ready: int(e.Ready), Scheduled: int(e.Scheduled), Waiting: int(e.Waiting), Running: int(e.Running),
 				Retry: int(e.Retry), Dead: int(e.Dead), Done: int(e.Done), Succeeded: int(e.Succeeded), Failed: int(e.Failed),
-				Paused: e.Paused, Oldest: time.Duration(e.Oldest), Schedules: int(e.CronCount),
+				Paused: e.Paused, Oldest: time.Duration(e.Oldest), Schedules: int(e.CronCount), FailedAttempts: int(e.FailedAttempts),
 			})
 		}
 	} else {

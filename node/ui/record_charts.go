@@ -14,6 +14,7 @@ const (
 	maxChartedQueues = 300
 	window           = 5               // rates and quantiles are taken over so many samples
 	maxGap           = 5 * time.Second // no rate is computed across a longer pause
+	minSampleGap     = sampleEvery * 3 / 4
 )
 
 // clusterPoint is one sample of the overview's charts. A nil value is unknown. Times are in seconds.
@@ -46,6 +47,32 @@ type totals struct {
 type queueSample struct {
 	time                              time.Time
 	ready, running, succeeded, failed int
+	attempts                          int // that have failed
+	hasAttempts                       bool
+}
+
+// continues reports whether rates can be computed from an earlier sample. They cannot after a longer
+// pause, or if a counter went back, as it does after a restore or when a queue is deleted.
+func (s queueSample) continues(old queueSample, longestPause time.Duration) bool {
+	attempts, known := s.attemptsSince(old)
+	fell := s.succeeded < old.succeeded || s.failed < old.failed || (known && attempts < 0)
+	return !fell && s.time.Sub(old.time) <= longestPause
+}
+
+func (s queueSample) attemptsSince(old queueSample) (n int, known bool) {
+	return s.attempts - old.attempts, s.hasAttempts && old.hasAttempts
+}
+
+func (s queueSample) pointSince(old queueSample) queuePoint {
+	elapsed := s.time.Sub(old.time)
+	p := queuePoint{
+		Time: s.time.UnixMilli(), Ready: s.ready, Running: s.running,
+		Succeeded: rate(s.succeeded-old.succeeded, elapsed), Failed: rate(s.failed-old.failed, elapsed),
+	}
+	if attempts, known := s.attemptsSince(old); known {
+		p.FailedAttempts = rate(attempts, elapsed)
+	}
+	return p
 }
 
 type queuePoint struct {
@@ -54,6 +81,9 @@ type queuePoint struct {
 	Running   int      `json:"running"`
 	Succeeded *float32 `json:"succeeded,omitempty"` // per second
 	Failed    *float32 `json:"failed,omitempty"`
+
+	// FailedAttempts includes those that are retried. It is nil for a volatile queue, and below cluster version 7.
+	FailedAttempts *float32 `json:"failed_attempts,omitempty"`
 }
 
 // queueKey separates a volatile queue from a durable one of the same name.
@@ -65,6 +95,8 @@ func queueKey(name string, volatile bool) string {
 }
 
 type charts struct {
+	histories histories
+
 	mu       sync.Mutex
 	finished int // tasks that were seen to finish, in all queues
 	totals   []totals
@@ -72,17 +104,17 @@ type charts struct {
 	queues   recent[[]queueSample]
 }
 
-// chart adds a point to every chart.
+// chart adds a point to every chart, and the count of dead tasks to s.
 func (r *recorder) chart(ctx context.Context, s *snapshot) {
 	ready := 0
 	if s.quorum {
+		r.sampleDurable(ctx, s)
 		for _, q := range s.state.Queues.First {
-			r.charts.addQueue(queueKey(q.Name, false), queueSample{time.Now(), q.Ready, q.Running, q.Succeeded, q.Failed})
 			ready += q.Ready
 		}
 	}
 	for _, q := range first(r.queues.Volatile(ctx), maxChartedQueues/3) {
-		r.charts.addQueue(queueKey(q.Name, true), sampleOf(&q))
+		r.charts.addQueue(queueKey(q.Name, true), s.sampleOf(&q, true))
 		ready += q.Ready
 	}
 	r.charts.addCluster(s, ready, r.node.Activity())
@@ -144,15 +176,18 @@ func (c *charts) clusterPoints() []clusterPoint {
 	return slices.Clone(c.cluster)
 }
 
-// addQueue ignores a sample that follows the last one closely, so pages may add theirs as well.
+// addQueue adds a sample to a queue's charts of all ranges. It ignores one that follows the last one
+// closely, so pages may add theirs as well.
 func (c *charts) addQueue(key string, s queueSample) {
+	c.histories.add(key, s)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	samples := c.queues.use(key)
 	if n := len(*samples); n > 0 {
 		last := (*samples)[n-1]
 		elapsed := s.time.Sub(last.time)
-		if elapsed < sampleEvery*3/4 {
+		if elapsed < minSampleGap {
 			return
 		}
 		if elapsed <= maxGap {
@@ -162,19 +197,18 @@ func (c *charts) addQueue(key string, s queueSample) {
 	*samples = appendBounded(*samples, s, maxPoints)
 }
 
-// queuePoints returns the last n points of a queue.
+// queuePoints returns the last n points of a queue. Rates start anew after a gap or a fall of the counters.
 func (c *charts) queuePoints(key string, n int) (points []queuePoint) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	samples, from := c.queues.get(key), 0
 	for i, s := range samples {
 		from = max(from, i-window)
-		if i > 0 && s.time.Sub(samples[i-1].time) > maxGap {
+		if i > 0 && !s.continues(samples[i-1], maxGap) {
 			from = i
 		}
-		if old := samples[from]; i >= len(samples)-n {
-			elapsed := s.time.Sub(old.time)
-			points = append(points, queuePoint{s.time.UnixMilli(), s.ready, s.running, rate(s.succeeded-old.succeeded, elapsed), rate(s.failed-old.failed, elapsed)})
+		if i >= len(samples)-n {
+			points = append(points, s.pointSince(samples[from]))
 		}
 	}
 	return points

@@ -45,8 +45,12 @@ func TestEveryLinkOfAFindingLeadsToAPageThatExists(t *testing.T) {
 		pattern, page, filter := regexp.MustCompile(link[0]), link[1], link[2]
 		require.Contains(t, pages, page)
 		file := "assets/pages/" + page + ".js"
-		params := submatches(t, file, `load(?:: (?:async )?)?\(\{([^}]*)\}`)[0][0]
-		require.Contains(t, params, filter, "%s does not read the parameter", file)
+		params := submatches(t, file, `load(?:: (?:async )?)?\(\{([^}]*)\}`)
+		if len(submatches(t, file, `(filterOf)\(params\)`)) > 0 {
+			params = submatches(t, "assets/tasksearch.js", `function filterOf\(\{([^}]*)\}`)
+		}
+		require.NotEmpty(t, params, "%s does not name its parameters", file)
+		require.Contains(t, params[0][0], filter, "%s does not read the parameter", file)
 		needsName := len(submatches(t, file, `(parent): `)) > 0 && lists[page] == ""
 
 		before := len(checks)

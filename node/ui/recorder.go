@@ -46,6 +46,8 @@ type snapshot struct {
 	state      node.State // the last that could be read
 	quorum     bool
 	lastQuorum time.Time
+	dead       *deadCount // the last that could be counted, or nil
+	swept      time.Time  // when all queues were last read
 }
 
 func newRecorder(n *node.Node, queues *inspect.Inspector, always bool) *recorder {

@@ -2,13 +2,14 @@ import {action} from '../actions.js';
 import {get} from '../api.js';
 import {chart} from '../charts.js';
 import {h} from '../dom.js';
-import {age, bytes, clock, compact, count, plural, seconds} from '../format.js';
+import {age, bytes, clip, clock, compact, count, plural, seconds} from '../format.js';
 import {href, hrefWith, state} from '../state.js';
 import {topology} from '../topology.js';
 import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, stats, table} from '../widgets.js';
 import {eventList} from './events.js';
 
 const LISTED_NODES = 25;
+const SAGA_PREFIX = 'clatter.saga/'; // of the names of sagas' queues
 const HARMFUL_DELAY_NS = 200e6; // from here on doctor warns
 
 // nodesOf joins gossip and Raft. A voter that gossip has forgotten still counts toward the quorum.
@@ -21,6 +22,28 @@ function nodesOf({raft, members, doctor}) {
   return [...byName.values()].map(n => ({...n, role: role(n.name), fault: faults.get(n.name), delay: delays.get(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
 }
 
+/**
+ * Links to the dead tasks of a queue. Those of a saga's queue stand for stuck runs, which are repaired on its page.
+ * @param {string} queue
+ * @returns {string}
+ */
+const deadHref = queue => queue.startsWith(SAGA_PREFIX)
+  ? href('sagas', {name: queue.slice(SAGA_PREFIX.length), status: 'stuck'}) : href('queue', {name: queue, state: 'dead'});
+
+/**
+ * Returns the tile for dead tasks. Its figure leads to the queue that has the most.
+ * @param {{tasks: number, queues: number, most?: {name: string, tasks: number}[]}} [dead]
+ * @returns {Array} a tile for stats
+ */
+function deadTile(dead) {
+  if (!dead?.tasks) return ['Dead tasks', dead ? '0' : '–', dead ? 'in durable queues' : 'not known'];
+  const {tasks, queues, most} = dead, others = queues - most.length;
+  const names = most.map((q, i) => [i > 0 && ', ',
+    h('a', {href: deadHref(q.name), title: `${plural(q.tasks, 'dead task')} in ${q.name}`}, h('u', clip(q.name, 30)))]);
+  return ['Dead tasks', h('a', {href: deadHref(most[0].name)}, count(tasks)),
+    ['in ', names, others > 0 && [' and ', h('a', {href: href('queues')}, h('u', `${count(others)} more`))]], 'bad'];
+}
+
 function figures(data, nodes) {
   const {raft} = data, alive = nodes.filter(n => n.state === 'alive'), failed = nodes.filter(n => n.state === 'failed').length;
   const voters = raft.voters?.length ?? 0, living = alive.filter(n => raft.voters?.includes(n.name)).length;
@@ -30,6 +53,7 @@ function figures(data, nodes) {
     ['Nodes alive', count(alive.length), failed ? `${count(failed)} failed` : plural(raft.standbys?.length ?? 0, 'standby'), failed > 0 && 'warn'],
     ['Locks in use', h('a', {href: href('locks')}, count(data.locks)), plural(data.sessions, 'session')],
     ['Durable queues', h('a', {href: href('queues')}, count(data.queues)), 'in the cluster'],
+    deadTile(data.dead),
   ]);
 }
 
@@ -38,7 +62,7 @@ const FINDING_PAGES = [
   [/^dead_tasks$/, 'Show the dead tasks', 'queue', {state: 'dead'}],
   [/^expired_tasks$/, 'Show the expired tasks', 'queue', {state: 'expired'}],
   [/^long_attempt$/, 'Show the running tasks', 'queue', {state: 'running'}],
-  [/^queue_|_tasks$|^schedule_overdue$|^group_idle$/, 'Show the queue', 'queue'],
+  [/^queue_|_tasks$|^schedule_|^group_idle$/, 'Show the queue', 'queue'],
   [/^saga_stuck$/, 'Show the stuck runs', 'sagas', {status: 'stuck'}],
   [/^saga_/, 'Show the saga', 'sagas'],
   [/^service_/, 'Show the service', 'service'],
