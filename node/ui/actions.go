@@ -104,13 +104,13 @@ func (d *dashboard) serveAction(w http.ResponseWriter, r *http.Request, name str
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
 	message, err := do(d, ctx, args)
-	log := d.log.With("action", name, "remote_addr", display.Text(r.RemoteAddr))
+	log := d.actionLog(r, name)
 	if err != nil {
-		log.Warn("dashboard action failed", "err", display.Error(err))
+		log.WarnContext(r.Context(), "dashboard action failed", "err", display.Error(err))
 		writeError(w, err)
 		return
 	}
-	log.Info("dashboard action", "result", display.Text(message))
+	log.InfoContext(r.Context(), "dashboard action", "result", display.Text(message))
 	d.recorder.events.add("action", levelInfo, "%s", message)
 	writeJSON(w, http.StatusOK, map[string]string{"message": message})
 }

@@ -19,10 +19,12 @@ type Config struct {
 
 	// Record collects charts, events and election history from the call of [Handler] until the node
 	// closes. Default false: collection starts with the first request, and stops 15 minutes
-	// after the last.
+	// after the last, so the charts of an hour and a day have gaps.
 	Record bool
 
-	// Logger receives a record of each action. Default slog.Default().
+	// Logger receives a record of each action, with the request's context, from which a handler can add
+	// the host's user. The record names the user of HTTP basic authentication and the holder of a client
+	// certificate, if the request has them. Default slog.Default().
 	Logger *slog.Logger
 }
 
