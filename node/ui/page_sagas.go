@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -32,15 +33,27 @@ func (r request) visibleRun(run saga.RunInfo) runRow {
 	return runRow{run, jsonValue(inspect.ToJSON(run.State), maxValueBytes)}
 }
 
+// sagaRuns lists the runs of a saga by status, or all whose IDs begin with the parameter "id".
 func (d *dashboard) sagaRuns(ctx context.Context, r request) (any, error) {
 	if err := d.needLeader(ctx, "the runs"); err != nil {
 		return nil, err
 	}
-	read := saga.Inspect(d.node).Unfinished
-	if r.Get("status") == "stuck" {
-		read = saga.Inspect(d.node).Stuck
+
+	name, id, page := r.Get("name"), strings.TrimSpace(r.Get("id")), saga.Page{After: r.Get("after"), Limit: pageSize}
+	var runs []saga.RunInfo
+	var next string
+	var err error
+	switch status := r.Get("status"); {
+	case id != "":
+		runs, next, err = d.findRuns(ctx, name, id, page.After, unfinishedRuns, finishedRuns)
+	case status == "finished":
+		runs, next, err = d.findRuns(ctx, name, "", page.After, finishedRuns)
+	case status == "stuck":
+		runs, next, err = saga.Inspect(d.node).Stuck(ctx, name, page)
+	default:
+		runs, next, err = saga.Inspect(d.node).Unfinished(ctx, name, page)
 	}
-	runs, next, err := read(ctx, r.Get("name"), saga.Page{After: r.Get("after"), Limit: pageSize})
+
 	v := list[runRow]{Next: next}
 	for _, run := range runs {
 		v.Rows = append(v.Rows, r.visibleRun(run))
