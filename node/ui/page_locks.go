@@ -25,6 +25,9 @@ const (
 type locksView struct {
 	list[lock.Info]
 	Contended []lock.Info `json:"contended"` // for the wait graph: the longest queues first
+
+	// Hidden is the prefix of the shards' locks if this page has skipped some. Total includes them.
+	Hidden string `json:"hidden,omitempty"`
 }
 
 func (r request) space() command.Space {
@@ -50,8 +53,10 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 	if err := r.checkVisible(prefix); err != nil {
 		return nil, err
 	}
+	hidden := ""
 	page, stale, err := d.names(ctx, r.space(), prefix, r.skipHidden(r.Get("after")))
 	if i := slices.IndexFunc(page.Locks, func(l command.LockInfo) bool { return inspect.HidesLock(prefix, l.Name) }); i >= 0 {
+		hidden = shard.Prefix
 		before := page.Locks[:i]
 		page, stale, err = d.names(ctx, r.space(), prefix, shard.Prefix+"\xff")
 		page.Locks, page.More = first(slices.Concat(before, page.Locks), pageSize), page.More || i+len(page.Locks) > pageSize
@@ -64,7 +69,7 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 	if _, err := d.query(ctx, &command.Query{Kind: command.QuerySummary, Limit: graphLocks}, &summary); err != nil {
 		return nil, fmt.Errorf("wait graph: %w", err)
 	}
-	v := locksView{list: list[lock.Info]{Stale: stale}}
+	v := locksView{list: list[lock.Info]{Stale: stale}, Hidden: hidden}
 	if i := int(r.space()) - 1; i < len(summary.Names) {
 		v.Total, v.Contended = int(summary.Names[i].Used), r.contended(summary.Names[i].First)
 	}

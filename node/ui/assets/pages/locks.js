@@ -23,14 +23,29 @@ function holders(l) {
   return h('div.inline', shown.map(o => [nodeChip(o.node), l.holding === 1 && muted(o.label), ownerFlags(o)]), l.holding > 3 && muted(`+${count(l.holding - 3)}`));
 }
 
+/**
+ * Explains the number of names in use, which includes the locks of shards although the list leaves them out.
+ * @param {{total?: number, rows?: object[], next?: string, hidden?: string}} data
+ * @param {{prefix?: string, after?: string}} params
+ * @returns {string|Array} the note of the list
+ */
+function inUse({total, rows, next, hidden}, {prefix, after}) {
+  if (!hidden) return `${count(total)} in use, by name`;
+  const link = text => h('a', {href: href('locks', {prefix: hidden})}, text), listed = rows?.length ?? 0;
+  if (prefix || after || next || !(total > listed)) {
+    return [`${count(total)} in use, including `, link('those of shards'), ', which are not listed'];
+  }
+  return [`${count(listed)} in use, by name, and `, link(`${count(total - listed)} for shards`)];
+}
+
 export default {
   title: 'Locks',
   icon: 'lock',
   load: ({kind, prefix, after}) => get('locks', {kind, prefix, after}),
-  view: (data, {kind, prefix}) => [
+  view: (data, {kind, prefix, after}) => [
     tabs('kind', [['', 'Locks'], ['semaphore', 'Semaphores']]),
     card('Wait graph', {note: 'The longest queues. A number is a place in the queue.'}, waitGraph(data.contended ?? [], kind)),
-    card('Held or waited for', {note: `${count(data.total)} in use, by name`, tools: search('prefix', 'Name begins with')},
+    card('Held or waited for', {note: inUse(data, {prefix, after}), tools: search('prefix', 'Name begins with')},
       table(data.rows, [
         ['Name', l => h('a.name', {href: href('lock', {name: l.name, kind})}, l.name)],
         ['Holder', holders],
