@@ -28,8 +28,8 @@ func TestAScheduleShowsItsRunsAndDoctorNotesAFailedOne(t *testing.T) {
 		require.NoError(p, m.queue.PauseCron(p.Context(), "digest"))
 		m.finish(dies("no\ttemplate"))
 		dead := m.kept("dead")[0]
-		require.Regexp(p, fmt.Sprintf(`^TICK.*\n\S+ +done .*\n\S+ +dead +%s +no\\ttemplate\n\S+ +skipped +- +2 ticks .* task %[1]s .*\n$`, dead),
-			m.exits(exitOK, "schedules", "runs", "mail", "digest").stdout)
+		const rows = `^TICK.*\n\S+ +done .*\n\S+ +dead +%s +no\\ttemplate\n\S+ +skipped +- +2 ticks .* task %[1]s .*\n$`
+		require.Regexp(p, fmt.Sprintf(rows, dead), m.exits(exitOK, "schedules", "runs", "mail", "digest").stdout)
 		require.Regexp(p, `STATE +LAST OUTCOME\n.* paused +dead\n`, m.exits(exitOK, "schedules", "list").stdout)
 
 		// The schedule remembers the outcome of a task that is gone.

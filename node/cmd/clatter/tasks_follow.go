@@ -43,7 +43,8 @@ With -o json each line is an object, which also has the payload and the result.`
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		for _, state := range states {
 			if !slices.Contains(endStates, strings.ToLower(state)) {
-				return usageErrorf("--state %s: follow applies to these states: %s", display.Quote(state), strings.Join(endStates, ", "))
+				return usageErrorf("--state %s: follow applies to these states: %s",
+					display.Quote(state), strings.Join(endStates, ", "))
 			}
 		}
 		return rejectEmpty(cmd.Flags(), "state", "from")
@@ -67,7 +68,8 @@ With -o json each line is an object, which also has the payload and the result.`
 	}))
 
 	listFlag(cmd.Flags(), &states, "state", "only these `states`: done, dead, discarded, cancelled, expired (default all)")
-	cmd.Flags().StringVar(&from, "from", workqueue.FromNow, "begin after this `cursor`, or \"oldest\" for the oldest task that is kept")
+	cmd.Flags().StringVar(&from, "from", workqueue.FromNow,
+		"begin after this `cursor`, or \"oldest\" for the oldest task that is kept")
 	completeWith(cmd, "state", endStates...)
 	completeWith(cmd, "from", workqueue.FromNow, fromOldest)
 	return cmd

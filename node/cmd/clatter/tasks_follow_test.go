@@ -38,7 +38,8 @@ func TestAFollowerContinuesAtItsCursorAndReportsGaps(t *testing.T) {
 			m.background("tasks", "follow", "mail", "--from", cursor)().stdout)
 
 		var ends []inspect.End
-		for line := range strings.Lines(m.background("tasks", "follow", "mail", "--from=oldest", "--state=dead", "-o=json")().stdout) {
+		r = m.background("tasks", "follow", "mail", "--from=oldest", "--state=dead", "-o=json")()
+		for line := range strings.Lines(r.stdout) {
 			var e inspect.End
 			require.NoError(p, json.Unmarshal([]byte(line), &e))
 			require.NotEmpty(p, e.Cursor)

@@ -66,7 +66,8 @@ func TestAChangeByTextTouchesOnlyItsMatches(t *testing.T) {
 
 		require.Contains(p, question("tasks", "purge", "mail", "--error=refused", "--payload=ada"),
 			`Delete 3 tasks (dead; error contains "refused"; payload contains "ada") of "mail"`)
-		require.Contains(p, question("tasks", "redrive", "mail", "--error=refused", "--limit=2"), "Redrive the oldest 2 of 3 tasks")
+		require.Contains(p, question("tasks", "redrive", "mail", "--error=refused", "--limit=2"),
+			"Redrive the oldest 2 of 3 tasks")
 		for _, verb := range []string{"purge", "redrive", "cancel"} {
 			none := m.exits(exitOK, "tasks", verb, "mail", "--error=unheard of")
 			require.Contains(p, none.stdout, " 0 tasks.")
@@ -81,9 +82,12 @@ func TestAChangeByTextTouchesOnlyItsMatches(t *testing.T) {
 		partly := m.exits(exitNotFound, "tasks", "purge", "mail", refused[0], other, "--error=refused", "-y")
 		require.Equal(p, "Purged 1 task.\n", partly.stdout)
 
-		require.Equal(p, "Cancelled 1 task.\n", m.exits(exitOK, "tasks", "cancel", "mail", "--payload=ada", "-y").stdout)
-		require.Equal(p, "Redrove 1 task.\n", m.exits(exitOK, "tasks", "redrive", "mail", "--error=refused", "--limit=1", "-y").stdout)
-		require.Equal(p, "Purged 1 task.\n", m.exits(exitOK, "tasks", "purge", "mail", "--error=refused", "--limit=5", "-y").stdout)
+		require.Equal(p, "Cancelled 1 task.\n",
+			m.exits(exitOK, "tasks", "cancel", "mail", "--payload=ada", "-y").stdout)
+		require.Equal(p, "Redrove 1 task.\n",
+			m.exits(exitOK, "tasks", "redrive", "mail", "--error=refused", "--limit=1", "-y").stdout)
+		require.Equal(p, "Purged 1 task.\n",
+			m.exits(exitOK, "tasks", "purge", "mail", "--error=refused", "--limit=5", "-y").stdout)
 		require.Equal(p, []string{other}, m.kept("dead"))
 		require.Equal(p, []string{refused[1]}, m.kept("ready"))
 		require.Equal(p, []string{retrying}, m.kept("cancelled"))
@@ -102,7 +106,8 @@ func TestARedriveByTextLeavesExpiredTasksOutOfItsCount(t *testing.T) {
 		require.Contains(p, asked, "leaves out 1 matching task")
 		m.exits(exitOK, "tasks", "redrive", "mail", "--payload=ada", "-y")
 		require.Equal(p, []string{expired}, m.kept("dead"))
-		require.Equal(p, "Redrove 1 task.\n", m.exits(exitOK, "tasks", "redrive", "mail", "--payload=ada", "--expired", "-y").stdout)
+		require.Equal(p, "Redrove 1 task.\n",
+			m.exits(exitOK, "tasks", "redrive", "mail", "--payload=ada", "--expired", "-y").stdout)
 	})
 }
 
