@@ -1,12 +1,15 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
@@ -19,7 +22,9 @@ const (
 
 type tasksView struct {
 	list[taskView]
-	Newest bool `json:"newest"`
+	Newest   bool `json:"newest"`
+	Examined int  `json:"examined"`        // tasks that were looked at, in any state
+	ByID     bool `json:"by_id,omitempty"` // the text was not used as a key, because it is the ID of the only row
 }
 
 func (r request) visibleTask(t inspect.Task) inspect.Task {
@@ -29,20 +34,40 @@ func (r request) visibleTask(t inspect.Task) inspect.Task {
 	return t.Redacted()
 }
 
-// tasks searches a queue by state, and by a text that is a task's ID or one of its keys.
-func (d *dashboard) tasks(ctx context.Context, r request) (any, error) {
-	if err := d.needLeader(ctx, "tasks"); err != nil {
-		return nil, err
+// states returns the states that a request asks for. It names all of them by default, because only then does a key
+// find the finished tasks that have kept it.
+func (r request) states() []string {
+	if r.Has("state") {
+		return r.Values["state"]
 	}
-	queue, text := r.Get("queue"), r.Get("text")
-	search := inspect.Search{States: r.Values["state"], Key: text, From: r.Get("after"), Limit: listedTasks}
+	return inspect.States
+}
+
+// tasks lists a queue by state, and by a text that is a task's ID or one of its keys. The pages send texts to
+// searchTasks instead, which keeps them out of the URL.
+func (d *dashboard) tasks(ctx context.Context, r request) (any, error) {
+	search := inspect.Search{States: r.states(), Key: r.Get("text"), From: r.Get("after"), Limit: listedTasks}
+	return d.listTasks(ctx, r, search)
+}
+
+// listTasks reads one page of a search. If its key is the ID of a task that matches otherwise, that is the only row.
+func (d *dashboard) listTasks(ctx context.Context, r request, search inspect.Search) (tasksView, error) {
+	if err := d.needLeader(ctx, "tasks"); err != nil {
+		return tasksView{}, err
+	}
+	queue := r.Get("queue")
 	search.Newest, search.Payloads = r.Get("order") == "newest", r.readValues
+
 	var page inspect.Page
 	var err error
-	if id := strings.TrimSpace(text); id != "" && search.From == "" {
-		page, err = d.queues.Tasks(ctx, queue, inspect.Search{States: search.States, IDs: []string{id}, Payloads: search.Payloads})
+	if id := strings.TrimSpace(search.Key); id != "" && search.From == "" {
+		named := search
+		named.IDs, named.Key, named.Newest = []string{id}, "", false
+		page, err = d.queues.Tasks(ctx, queue, named)
 	}
-	if len(page.Tasks) == 0 && (err == nil || errors.Is(err, consensus.ErrInvalid)) { // the text is not an ID
+	byID := len(page.Tasks) > 0
+
+	if !byID && (err == nil || errors.Is(err, consensus.ErrInvalid)) { // the text is not an ID
 		page, err = d.queues.Tasks(ctx, queue, search)
 	}
 	if search.Newest && errors.Is(err, consensus.ErrVersion) { // an upgrade is under way
@@ -50,18 +75,24 @@ func (d *dashboard) tasks(ctx context.Context, r request) (any, error) {
 		page, err = d.queues.Tasks(ctx, queue, search)
 	}
 	if err != nil {
-		return nil, err
+		return tasksView{}, err
 	}
-	v := tasksView{list[taskView]{Next: page.Next}, search.Newest}
+
+	v := tasksView{list: list[taskView]{Next: page.Next}, Newest: search.Newest, Examined: page.Examined, ByID: byID}
 	for _, t := range page.Tasks {
 		t.Failures = nil
-		row := taskView{Task: r.visibleTask(t)}
-		if payload := row.Task.Payload; payload != nil {
-			row.Payload = truncated("json", string(payload), listedPayloadBytes)
-		}
-		v.Rows = append(v.Rows, row)
+		t = r.visibleTask(t)
+		v.Rows = append(v.Rows, taskView{t, listedValue(t.Payload), listedValue(t.Result)})
 	}
 	return v, nil
+}
+
+// listedValue returns the beginning of a payload or result, or nil if there is none.
+func listedValue(doc []byte) *value {
+	if doc == nil {
+		return nil
+	}
+	return truncated("json", string(doc), listedPayloadBytes)
 }
 
 type taskView struct {
@@ -106,25 +137,86 @@ func withRedriveNote(message, queue string) string {
 	return message
 }
 
-// taskSelection names tasks by ID, or else by a state and an optional key.
+// taskSelection names tasks by ID or by state. A key and texts narrow it further.
 type taskSelection struct {
 	IDs   []workqueue.TaskID `json:"ids"`
 	State string             `json:"state"`
 	Key   string             `json:"key"`
+
+	// These are pointers because a workqueue.Filter takes an empty text and a limit of 0 to mean all tasks.
+	Error   *string `json:"error"`
+	Payload *string `json:"payload"`
+	Limit   *int    `json:"limit"` // the number of matches that the user has confirmed
+
+	readValues bool // the sender has ReadValues; admitAction sets it
+}
+
+func (s taskSelection) hasTexts() bool { return s.Error != nil || s.Payload != nil }
+
+// check refuses a selection that could take more tasks than its sender means. Its errors are logged, so they quote
+// no text.
+func (s taskSelection) check() error {
+	isEmpty := func(text *string) bool { return text != nil && *text == "" }
+
+	var problem string
+	switch {
+	case s.State == "" && len(s.IDs) == 0:
+		problem = "select tasks by ID or by state"
+	case isEmpty(s.Error) || isEmpty(s.Payload):
+		problem = "an empty text selects no tasks"
+	case len(s.Key) > command.MaxOrderKey || strings.ContainsFunc(s.Key, unicode.IsControl):
+		problem = fmt.Sprintf("a key has at most %d bytes and no control characters", command.MaxOrderKey)
+	case s.Limit == nil && s.hasTexts() && len(s.IDs) == 0:
+		problem = "a selection by text needs a limit, which is the number of its matches"
+	case s.Limit != nil && *s.Limit < 0:
+		problem = "the limit cannot be negative"
+	case s.Limit != nil && !s.hasTexts() && s.Key == "":
+		problem = "a limit needs a key or a text, and an empty one selects no tasks"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s", consensus.ErrInvalid, problem)
+}
+
+// filter returns the filter of a selection that has passed check.
+func (s taskSelection) filter() workqueue.Filter {
+	f := workqueue.Filter{IDs: s.IDs, States: inspect.States, Key: s.Key}
+	if s.State != "" {
+		f.States = []string{s.State}
+	}
+	if s.Error != nil {
+		f.ErrContains = *s.Error
+	}
+	if s.Payload != nil {
+		f.PayloadContains = *s.Payload
+	}
+	if s.Limit != nil {
+		f.Limit = *s.Limit
+		if f.Limit == 0 {
+			f.IDs = []workqueue.TaskID{} // which names no task
+		}
+	}
+	return f
 }
 
 // changeTasks applies a change to the selected tasks. skipped says why it may leave some out.
 func changeTasks(ctx context.Context, a arguments, verb, skipped string, change func(context.Context, string, workqueue.Filter) (int, error)) (string, error) {
-	f := workqueue.Filter{IDs: a.Tasks.IDs, States: inspect.States, Key: a.Tasks.Key}
-	if a.Tasks.State != "" {
-		f.States = []string{a.Tasks.State}
-	} else if len(f.IDs) == 0 {
-		return "", fmt.Errorf("%w: select tasks by ID or by state", consensus.ErrInvalid)
+	if a.Tasks.hasTexts() && !a.Tasks.readValues { // the number of changed tasks would reveal values
+		return "", errTextsNeedValues
 	}
+	if err := a.Tasks.check(); err != nil {
+		return "", err
+	}
+
+	f := a.Tasks.filter()
 	n, err := change(ctx, a.Name, f)
 	message, err := bulkResult(verb, n, "task", a.Name, err)
-	if n < len(f.IDs) {
-		message += fmt.Sprintf(". Skipped %d: %s", len(f.IDs)-n, skipped)
+
+	if a.Tasks.hasTexts() || f.Limit > 0 {
+		skipped = "no longer matching, " + skipped
+	}
+	if expected := cmp.Or(f.Limit, len(f.IDs)); n < expected {
+		message += fmt.Sprintf(". Skipped %d: %s", expected-n, skipped)
 	}
 	return message, err
 }
@@ -140,7 +232,11 @@ func (d *dashboard) cancelTasks(ctx context.Context, a arguments) (string, error
 }
 
 func (d *dashboard) redriveTasks(ctx context.Context, a arguments) (string, error) {
-	message, err := changeTasks(ctx, a, "Redrove", "not dead, "+inspect.StaysDead, d.queues.Redrive)
+	skipped := "not dead, " + inspect.StaysDead
+	if a.Tasks.Limit != nil && a.Tasks.State != "expired" {
+		skipped = "past the deadline, " + skipped
+	}
+	message, err := changeTasks(ctx, a, "Redrove", skipped, d.queues.Redrive)
 	return withRedriveNote(message, a.Name), err
 }
 

@@ -1,0 +1,103 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+)
+
+// The views of this file read one bounded part of a queue. The page asks for part after part, so that it can show
+// progress and stop.
+
+// searchHeader carries the texts of a search, encoded like a URL's query. They are not in the URL, which proxies log.
+const searchHeader = "Clatter-Search"
+
+var errTextsNeedValues = fmt.Errorf("%w: errors and payloads can be searched only with the permission %s",
+	errForbidden, ReadValues)
+
+// searchOf returns the search that a request describes. It has at least one text, so a proxy that drops the header
+// cannot turn it into a list of all tasks.
+func (d *dashboard) searchOf(r request) (inspect.Search, error) {
+	// The check lets every GET pass, so it is shown a POST.
+	posted := *r.http
+	posted.Method = http.MethodPost
+	if err := d.origins.Check(&posted); err != nil {
+		return inspect.Search{}, fmt.Errorf("%w: %v", errForbidden, err)
+	}
+
+	texts, err := url.ParseQuery(r.http.Header.Get(searchHeader))
+	if err != nil || len(texts) == 0 { // err would quote the header
+		return inspect.Search{}, fmt.Errorf("%w: the header %s is missing or malformed; a proxy must pass it on",
+			consensus.ErrInvalid, searchHeader)
+	}
+
+	s := inspect.Search{States: r.states(), From: r.Get("after")}
+	fields := map[string]*string{"key": &s.Key, "error": &s.Err, "payload": &s.Payload}
+	for name, values := range texts {
+		field, ok := fields[name]
+		if !ok || len(values) != 1 || values[0] == "" {
+			return inspect.Search{}, fmt.Errorf("%w: the header %s takes key, error and payload, each once and not empty",
+				consensus.ErrInvalid, searchHeader)
+		}
+		*field = values[0]
+	}
+
+	if (s.Err != "" || s.Payload != "") && !r.readValues {
+		return inspect.Search{}, errTextsNeedValues
+	}
+	return s, nil
+}
+
+// searchTasks continues a search until it has "limit" rows. With "ids" it reads again those of the tasks found
+// earlier that still match.
+func (d *dashboard) searchTasks(ctx context.Context, r request) (any, error) {
+	s, err := d.searchOf(r)
+	if err != nil {
+		return nil, err
+	}
+
+	s.Limit = listedTasks
+	if r.Has("limit") {
+		if s.Limit, err = strconv.Atoi(r.Get("limit")); err != nil || s.Limit < 1 || s.Limit > listedTasks {
+			return nil, fmt.Errorf("%w: the limit must be between 1 and %d", consensus.ErrInvalid, listedTasks)
+		}
+	}
+
+	if r.Has("ids") {
+		// The key may have matched as an ID, and a task's keys do not change.
+		s.IDs, s.Key = first(strings.Split(r.Get("ids"), ","), listedTasks), ""
+	}
+	return d.listTasks(ctx, r, s)
+}
+
+// countTasks counts the matches of a search. It leaves out their errors, because a search by key needs no permission.
+func (d *dashboard) countTasks(ctx context.Context, r request) (any, error) {
+	s, err := d.searchOf(r)
+	if err != nil {
+		return nil, err
+	}
+
+	t, err := d.tally(ctx, r, s)
+	return inspect.Tally{Tasks: t.Tasks, Examined: t.Examined, Next: t.Next}, err
+}
+
+// countErrors counts the errors of the tasks in some states.
+func (d *dashboard) countErrors(ctx context.Context, r request) (any, error) {
+	if !r.readValues {
+		return nil, errTextsNeedValues
+	}
+	return d.tally(ctx, r, inspect.Search{States: r.states(), From: r.Get("after")})
+}
+
+func (d *dashboard) tally(ctx context.Context, r request, s inspect.Search) (inspect.Tally, error) {
+	if err := d.needLeader(ctx, "tasks"); err != nil {
+		return inspect.Tally{}, err
+	}
+	return d.queues.Tally(ctx, r.Get("queue"), s)
+}
