@@ -2,9 +2,15 @@
 import {post} from './api.js';
 import {h, patch} from './dom.js';
 import {state} from './state.js';
+import {facts} from './widgets.js';
 
 const dialog = document.getElementById('dialog'), toast = document.getElementById('toast');
 let hideToast;
+
+// A question is about the page on which it was asked.
+addEventListener('hashchange', () => dialog.close());
+
+const changesTasks = /^tasks?\.|^queue\.(redrive|purge)$/;
 
 function say(text, tone) {
   patch(toast, h('p', {class: tone}, text));
@@ -20,10 +26,11 @@ async function perform(name, args, then) {
   } catch (err) {
     say(err.status ? err.message : 'The server did not answer. The action may still have taken effect.', 'bad');
   }
+  if (changesTasks.test(name)) state.taskChanges++; // also after an error, which can come half way
   state.refresh();
 }
 
-function confirm(label, name, args, {title, text, danger, reason, type, then, fields = []}) {
+function confirm(label, name, args, {title, text, details, danger, reason, type, then, fields = []}) {
   const submit = e => {
     e.preventDefault();
     const form = e.target.elements;
@@ -38,7 +45,7 @@ function confirm(label, name, args, {title, text, danger, reason, type, then, fi
   };
   patch(dialog); // forget what was typed the last time
   patch(dialog, h('form', {onsubmit: submit},
-    h('h2', {id: 'dialog-title'}, title), h('p', text),
+    h('h2', {id: 'dialog-title'}, title), h('p', text), details && facts(details),
     fields.map(([field, caption, placeholder]) => h('label', caption, h('input', {name: field, placeholder, autocomplete: 'off'}))),
     reason && h('label', 'Reason (optional)', h('input', {name: 'reason', maxlength: 80, autocomplete: 'off'})),
     type && h('label', 'Type the name to confirm', h('input', {name: 'typed', autocomplete: 'off', oninput: e => e.target.setCustomValidity('')})),
@@ -50,10 +57,11 @@ function confirm(label, name, args, {title, text, danger, reason, type, then, fi
 
 // action returns a button, or nothing if the user may not operate. With a title in the options it
 // asks first; "reason" adds a field for one, and "type" is a name that the user must type. "fields"
-// asks for further arguments, each [name, caption, placeholder].
+// asks for further arguments, each [name, caption, placeholder]. "details" are [term, description] pairs
+// that the dialog lists, and "disabled" disables the button.
 export function action(label, name, args, options = {}) {
   return state.status.operate && h('button', {
-    key: name, type: 'button', 'data-action': name, class: options.danger && 'danger', disabled: !state.status.quorum,
+    key: name, type: 'button', 'data-action': name, class: options.danger && 'danger', disabled: !state.status.quorum || options.disabled,
     onclick: () => options.title ? confirm(label, name, args, options) : perform(name, args, options.then),
   }, label);
 }

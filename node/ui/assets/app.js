@@ -21,6 +21,7 @@ import sessions from './pages/sessions.js';
 import queues from './pages/queues.js';
 import queue from './pages/queue.js';
 import task from './pages/task.js';
+import schedule from './pages/schedule.js';
 import sagas from './pages/sagas.js';
 import run from './pages/run.js';
 import transactions from './pages/transactions.js';
@@ -35,7 +36,7 @@ import limiters from './pages/limiters.js';
 import limiter from './pages/limiter.js';
 import events from './pages/events.js';
 
-const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, shards, shardgroup, sagas, run, transactions, services, service, sites, keys, counters, limiters, limiter, events}));
+const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, schedule, shards, shardgroup, sagas, run, transactions, services, service, sites, keys, counters, limiters, limiter, events}));
 const missing = {title: 'Page not found', load: async () => ({}), view: () => empty('Choose a page from the navigation.')};
 const INTERVAL = 1000, MAX_REST = 10_000;
 
@@ -56,6 +57,7 @@ async function refresh(routine) {
     const first = !shown.page;
     shown = {subject: subject(current), page, ...current};
     render();
+    document.querySelector('.sidebar [aria-current]')?.scrollIntoView({block: 'nearest', inline: 'center'}); // on a phone
     if (!first) {
       scrollTo(0, 0);
       document.querySelector('h1').focus({preventScroll: true});

@@ -49,3 +49,14 @@ export function clip(text, length) {
   const chars = [...text];
   return chars.length > length ? chars.slice(0, length - 1).join('') + '…' : text;
 }
+
+/**
+ * clipMiddle shortens an error, whose cause Go puts last.
+ * @param {string} text
+ * @param {number} length
+ * @returns {string}
+ */
+export function clipMiddle(text, length) {
+  const chars = [...text], head = Math.floor((length - 1) / 2), tail = length - 1 - head;
+  return chars.length > length ? `${chars.slice(0, head).join('')}…${chars.slice(-tail).join('')}` : text;
+}

@@ -1,11 +1,11 @@
 // The steal matrix. It is a table, so the numbers can be read without the colors.
 import {h} from './dom.js';
 import {clip, compact, count, plural} from './format.js';
-import {empty} from './widgets.js';
 
+// heatmap returns nothing if no node has taken a task from another.
 export function heatmap({nodes, taken, omitted}) {
   const peak = Math.max(0, ...taken.flatMap(row => row ?? []));
-  if (!peak) return empty('No node has taken a task from another.');
+  if (!peak) return null;
   const cell = (from, to) => {
     const n = taken[from]?.[to];
     if (from === to) return h('td.self');

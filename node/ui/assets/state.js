@@ -4,6 +4,7 @@ import {queryString} from './api.js';
 export const state = {
   status: null, // the last answer of the "status" view
   now: Date.now(), // the server's clock at that answer
+  taskChanges: 0, // actions on tasks so far; what was counted before the last one is out of date
   // These are set by app.js.
   refresh() {}, // loads the page again
   render() {}, // draws it with the data that it has

@@ -1,14 +1,19 @@
 // The tasks of a queue, with actions on the selected ones or on all that match.
 import {action} from './actions.js';
 import {h} from './dom.js';
-import {clip, nanos, plural} from './format.js';
-import {stateBadge, taskActions} from './pages/task.js';
-import {href, hrefWith, state} from './state.js';
-import {actionColumn, card, empty, mono, muted, nodeChip, number, pager, search, table, tabs, when} from './widgets.js';
+import {clip, clipMiddle, count, isSet, nanos, plural} from './format.js';
+import {stateBadge, taskActions, taskProgress} from './pages/task.js';
+import {edited, searchForm, searchOutcome} from './searchform.js';
+import {href, hrefWith, route, state} from './state.js';
+import {filterOf, hasTexts, rowsOf, sameFilter, searchFor} from './tasksearch.js';
+import {actionColumn, card, empty, mono, muted, nodeChip, pager, table, tabs, when} from './widgets.js';
 
 // The selected tasks by ID. They stay selected when newer ones push them off the page.
 const selected = new Map();
-addEventListener('hashchange', () => selected.clear());
+addEventListener('hashchange', () => {
+  selected.clear();
+  if (route().name === 'queue') state.render(); // the previous filter's actions must not stay until the list has loaded
+});
 
 function select(tasks, on) {
   for (const t of tasks) on ? selected.set(t.id, t) : selected.delete(t.id);
@@ -23,51 +28,148 @@ const changes = [
   {label: 'Delete', name: 'tasks.delete', states: [...unstarted, 'done', 'discarded', 'succeeded', 'dead', 'expired', 'cancelled'], danger: true, text: 'They are deleted for good.'},
 ];
 
-const onSelected = q => changes.map(c => {
-  const ids = [...selected.values()].filter(t => c.states.includes(t.state)).map(t => t.id), label = `${c.label} ${plural(ids.length, 'task')}`;
-  return ids.length > 0 && action(label, c.name, {name: q.name, tasks: {ids}}, {...c, title: `${label} of ${q.name}?`, then: () => selected.clear()});
+const staysDead = 'Tasks past their deadline or with a failed predecessor stay dead.';
+const stateName = tab => tab === 'scheduled' ? 'scheduled and retry' : tab;
+
+// A selected task that has left the filter since is skipped. The key is left out, because it may have matched as an ID.
+const onSelected = ({queue, state: tab, texts: {error, payload}}, disabled) => changes.map(c => {
+  const ids = [...selected.values()].filter(t => c.states.includes(t.state)).map(t => t.id);
+  const label = `${c.label} ${plural(ids.length, 'task')}`;
+  return ids.length > 0 && action(label, c.name, {name: queue, tasks: {ids, state: tab, error, payload}},
+    {...c, disabled, title: `${label} of ${queue}?`, then: () => selected.clear()});
 });
 
-function onMatching(q, rows, {state: tab, text: key}) {
+/**
+ * onAll returns the actions on a whole tab, which are offered only without a search.
+ * @param {Object} q the queue
+ * @param {string|undefined} tab
+ * @param {boolean} disabled
+ */
+function onAll(q, tab, disabled) {
   const args = {name: q.name}, letters = n => plural(n, 'dead letter');
-  if (tab === 'dead') return q.dead > 0 && [
+  if (tab === 'dead') return [
     action('Redrive all', 'queue.redrive', args, {
-      title: `Redrive all dead letters of ${q.name}?`,
-      text: `Up to ${letters(q.dead - q.expired)} will run again with fresh attempts. The search does not limit this. Tasks past their deadline or with a failed predecessor stay dead.`,
+      disabled, title: `Redrive all dead letters of ${q.name}?`,
+      text: `Up to ${letters(q.dead - q.expired)} will run again with fresh attempts. ${staysDead}`,
     }),
-    action('Purge all', 'queue.purge', args, {danger: true, type: q.name, title: `Purge all dead letters of ${q.name}?`, text: `${letters(q.dead)} will be deleted for good. The search does not limit this.`}),
+    action('Purge all', 'queue.purge', args, {
+      disabled, danger: true, type: q.name, title: `Purge all dead letters of ${q.name}?`,
+      text: `${letters(q.dead)} will be deleted for good.`,
+    }),
   ];
-  const what = `all ${tab === 'scheduled' ? 'scheduled and retry' : tab} tasks${key ? ` with the key ${key}` : ''}`;
-  return rows.length > 0 && rows[0].id !== key?.trim() && changes.map(c => c.states.includes(tab) &&
-    action(`${c.label} all`, c.name, {...args, tasks: {state: tab, key}}, {...c, type: c.danger && q.name, title: `${c.label} ${what} of ${q.name}?`}));
+  return changes.map(c => c.states.includes(tab) && action(`${c.label} all`, c.name, {...args, tasks: {state: tab}},
+    {...c, disabled, type: c.danger && q.name, title: `${c.label} all ${stateName(tab)} tasks of ${q.name}?`}));
 }
 
-const checkbox = t => state.status.operate &&
-  h('input', {type: 'checkbox', checked: selected.has(t.id), 'aria-label': `Select task ${t.id}`, onchange: e => select([t], e.target.checked)});
+/**
+ * onMatching returns the actions on the matches of a search, once they are counted. The label, the dialog and the
+ * request all come from the filter that was counted, and the count is the request's limit.
+ * @param {import('./tasksearch.js').Search} search
+ * @param {boolean} disabled
+ */
+function onMatching({filter: {queue, state: tab, texts}, matches, byID}, disabled) {
+  if (!matches || byID) return null;
+  if (!tab) return state.status.operate && matches > 1 && muted('Choose a state to act on all its matches.');
 
-export function taskList(q, tasks, params) {
-  const rows = tasks.rows ?? [], oldest = params.order === 'oldest', some = selected.size > 0;
-  for (const t of rows) if (selected.has(t.id)) selected.set(t.id, t);
-  const tools = [
-    some ? onSelected(q) : onMatching(q, rows, params),
-    state.status.operate && (some || rows.length > 0) &&
-      h('button', {key: 'select', type: 'button', onclick: () => select(some ? [...selected.values()] : rows, !some)}, some ? 'Select none' : 'Select page'),
-    h('a.button', {href: hrefWith({order: oldest ? null : 'oldest', after: null})}, oldest ? 'Show newest' : 'Show oldest'),
-    search('text', 'Task ID or key'),
+  const quoted = text => text && mono(JSON.stringify(text));
+  const details = [
+    ['State', stateName(tab)], ['Key', quoted(texts.key)],
+    ['Error contains', quoted(texts.error)], ['Payload contains', quoted(texts.payload)],
   ];
-  return card('Tasks', {note: (tasks.newest ?? !oldest) ? 'The newest first' : 'The oldest first', tools},
+  return changes.filter(c => c.states.includes(tab)).map(c => {
+    const label = `${c.name === 'tasks.delete' ? 'Purge' : c.label} ${count(matches)} matching`;
+    const skipsExpired = c.name === 'tasks.redrive' && tab === 'dead';
+    const effect = skipsExpired ? `They run again with fresh attempts. ${staysDead}` : c.text;
+    return action(label, c.name, {name: queue, tasks: {state: tab, ...texts, limit: matches}}, {
+      ...c, disabled, details, type: c.danger && queue,
+      title: `${label} ${matches === 1 ? 'task' : 'tasks'} of ${queue}?`,
+      text: `${effect} This changes at most ${plural(matches, 'task')}, the oldest that match when you confirm.`,
+    });
+  });
+}
+
+/** @param {Object} t a task */
+function keys(t) {
+  const all = [
+    ['order', t.order_key], ['unique', t.unique_key], ['unique, freed', t.freed_unique_key], ['fair', t.fair_key],
+  ].filter(([, key]) => key);
+  return all.length ? all.map(([kind, key]) => h('div', clipMiddle(key, 64), ' ', h('span.note', kind))) : muted('–');
+}
+
+/** @type {(content: Object|Array, note: string|Array|false) => Array} */
+const noted = (content, note) => [h('div', content), note && h('div.note', note)];
+
+/** @param {Object} t a task */
+function times(t) {
+  const submitted = ['submitted ', when(t.submitted)];
+  return isSet(t.finished) ? noted(['ended ', when(t.finished)], submitted) : submitted;
+}
+
+/** @param {Object} t a task */
+const details = t => [
+  t.payload && h('div.oneline', mono(clip(t.payload.text, 90))),
+  t.result && h('div.oneline', h('span.note', 'result '), mono(clip(t.result.text, 90))),
+  t.state === 'running' && t.progress && taskProgress(t.progress),
+  (t.err || t.why) && muted(t.err ? clipMiddle(t.err, 90) : clip(t.why, 90)),
+];
+
+// taskList shows the route's search if it has one, and otherwise the list that the page has loaded. That list may
+// still be of the previous route. Actions on many tasks are disabled then, and while the fields are edited.
+export function taskList(q, listed) {
+  const {name: page, params} = route(), filter = filterOf(params);
+  if (page !== 'queue' || filter.queue !== q.name) return null; // the page is about to be replaced
+
+  const search = hasTexts(filter) && searchFor(params), current = search || sameFilter(listed.filter, filter);
+  const rows = search ? rowsOf(search) : listed.rows ?? [];
+  const next = search ? search.listing.status !== 'running' && search.next : listed.next;
+  for (const t of rows) if (selected.has(t.id)) selected.set(t.id, t);
+
+  const oldest = params.order === 'oldest', some = selected.size > 0, disabled = !current || edited();
+  const tools = [
+    some ? onSelected(filter, disabled) : !search && rows.length > 0 && onAll(q, filter.state, disabled),
+    state.status.operate && (some || rows.length > 0) && h('button', {
+      key: 'select', type: 'button', disabled: !current,
+      onclick: () => select(some ? [...selected.values()] : rows, !some),
+    }, some ? 'Select none' : 'Select page'),
+    h('a.button', {href: hrefWith({order: oldest ? null : 'oldest', after: null})},
+      oldest ? 'Show newest' : 'Show oldest'),
+  ];
+  const checkbox = t => state.status.operate && h('input', {
+    type: 'checkbox', checked: selected.has(t.id), disabled: !current, 'aria-label': `Select task ${t.id}`,
+    onchange: e => select([t], e.target.checked),
+  });
+
+  const note = (listed.newest ?? !oldest) ? 'The newest first' : 'The oldest first';
+  return card('Tasks', {note, tools, kind: 'tasks'},
     tabs('state', [['', 'All'], ['ready', 'Ready', q.ready], ['running', 'Running', q.running], ['scheduled', 'Scheduled', q.scheduled], ['retry', 'Retry', q.retry],
       ['waiting', 'Waiting', q.waiting], ['succeeded', 'Done', q.done], ['dead', 'Dead letters', q.dead], ['expired', 'Expired', q.expired], ['cancelled', 'Cancelled']]),
-    tasks.error ? empty(tasks.error.message) : table(rows, [
+    searchForm(q),
+    (search || edited()) && h('div.outcome', {key: 'outcome'},
+      h('div.inline', {role: 'status'},
+        edited() ? 'The list does not show this search yet. Press Enter to apply it.' : searchOutcome(q, search)),
+      search && !some && h('div.tools', onMatching(search, disabled))),
+    !search && listed.error ? empty(listed.error.message) : table(rows, [
       ['Task', t => h('span.pick', checkbox(t), h('a.mono', {href: href('task', {queue: q.name, id: t.id})}, t.id))],
-      ['State', t => stateBadge(t.state)],
-      ['Attempts', t => number(t.attempts), 'num'],
-      ['Node', t => nodeChip(t.node)],
-      ['Key', t => t.order_key ?? t.unique_key ?? t.fair_key ?? muted('–')],
-      ['Submitted', t => when(t.submitted)],
-      ['Run time', t => t.run_time_ns ? nanos(t.run_time_ns) : muted('–')],
-      ['Details', t => [t.payload && h('div', mono(clip(t.payload.text, 90))), muted(clip(t.err ?? t.why ?? '', 90))], 'wide'],
+      ['State', t => noted(stateBadge(t.state), t.attempts > 0 && plural(t.attempts, 'attempt')), 'plain'],
+      ['Node', t => noted(nodeChip(t.node), t.run_time_ns > 0 && `ran ${nanos(t.run_time_ns)}`), 'plain'],
+      ['Keys', keys, 'keys'],
+      ['When', times, 'plain'],
+      ['Details', details, 'wide'],
       actionColumn(taskActions),
-    ], {key: t => t.id, none: tasks.next ? 'No match so far. The next page continues the search.' : 'No task matches.'}),
-    pager(tasks.next));
+    ], {key: t => t.id, none: current ? whyEmpty(search, next) : 'Loading…'}),
+    pager(next));
+}
+
+/**
+ * @param {import('./tasksearch.js').Search|false} search
+ * @param {string} [next] the cursor of the next page
+ * @returns {string}
+ */
+function whyEmpty(search, next) {
+  if (next && !search.found?.length) return 'No match so far. The next page continues the search.';
+  if (!search) return 'No task matches.';
+  if (search.found.length > 0) return 'The tasks that were found no longer match. Search again for others.';
+  if (search.listing.status !== 'done') return search.listing.status === 'failed' ? 'No result.' : 'No match so far.';
+  if (!search.filter.texts.payload) return 'No task matches.';
+  return 'No task matches. Case matters, and a done or cancelled task has its payload only with Config.KeepPayloads.';
 }

@@ -38,12 +38,18 @@ export function table(rows, columns, {key, none = 'Nothing here.'} = {}) {
 
 export const actionColumn = cell => state.status.operate && ['Actions', cell, 'actions'];
 
-// pager links to the next page of a list, whose cursor is the parameter "after".
+/** @param {MouseEvent} e a click within a card */
+function showTopOfCard(e) {
+  const card = e.target.closest('.card');
+  if (card?.getBoundingClientRect().top < 0) card.scrollIntoView();
+}
+
+// pager links to the next page of a list, whose cursor is the parameter "after". A page is shown from its top.
 export function pager(next) {
   const {after} = route().params;
   return (after || next) && h('nav.pager', {'aria-label': 'Pages'},
-    after && h('a.button', {key: 'first', href: hrefWith({after: null})}, 'First page'),
-    next && h('a.button', {key: 'next', href: hrefWith({after: next})}, 'Next page'));
+    after && h('a.button', {key: 'first', href: hrefWith({after: null}), onclick: showTopOfCard}, 'First page'),
+    next && h('a.button', {key: 'next', href: hrefWith({after: next}), onclick: showTopOfCard}, 'Next page'));
 }
 
 // tabs chooses the value of a parameter. A choice is [value, label, count].

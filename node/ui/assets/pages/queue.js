@@ -1,14 +1,16 @@
 import {action} from '../actions.js';
 import {get} from '../api.js';
-import {chart} from '../charts.js';
 import {h} from '../dom.js';
 import {count, nanos, plural} from '../format.js';
 import {heatmap} from '../heatmap.js';
+import {queueCharts} from '../queuecharts.js';
 import {href, state} from '../state.js';
+import {errorCard} from '../taskerrors.js';
 import {taskList} from '../tasklist.js';
-import {actionColumn, badge, card, empty, facts, muted, nodeChip, number, recordedSince, stats, table, when} from '../widgets.js';
+import {filterOf, hasTexts, refreshRows} from '../tasksearch.js';
+import {actionColumn, badge, card, facts, muted, nodeChip, number, stats, table, when} from '../widgets.js';
 import {pauseOrResume, scheduleTable} from './queues.js';
-import {groupProgress, taskActions} from './task.js';
+import {groupProgress, sagaOf, taskActions} from './task.js';
 
 // The matrix asks every node and waits for those that have failed, so it loads beside the page.
 let steals = {};
@@ -18,14 +20,14 @@ function loadSteals(name) {
   const mine = steals;
   if (performance.now() >= mine.due) {
     mine.due = Infinity;
-    get('steals', {name}).then(matrix => { mine.matrix = matrix; }, error => { mine.error = error; })
+    get('steals', {name}).then(matrix => { mine.matrix = matrix; }, () => { /* the last matrix stays */ })
       .finally(() => { mine.due = performance.now() + 2000; state.render(); });
   }
 }
 
 const figures = q => stats([
   ['Ready', count(q.ready), q.oldest_ns ? `the oldest for ${nanos(q.oldest_ns)}` : 'none is waiting'],
-  ['Running', count(q.running), q.nodes && `on ${plural(q.nodes.length, 'node')}`, q.nodes?.length === 0 && q.ready > 0 && 'warn'],
+  ['Running', count(q.running), q.nodes && `${plural(q.nodes.length, 'node')} with workers`, q.nodes?.length === 0 && q.ready > 0 && 'warn'],
   ['Later', count(q.scheduled + q.retry + q.waiting), `${count(q.retry)} to retry`],
   ['Succeeded', count(q.succeeded), 'in total'],
   ['Dead letters', count(q.dead), `${count(q.failed)} failed in total`, q.dead > 0 && 'bad'],
@@ -60,36 +62,59 @@ const groupList = q => card('Groups', {note: `${count(q.groups)} unfinished, the
   actionColumn(taskActions),
 ], {key: t => t.id}));
 
+/**
+ * loadTasks reads the list of a tab. A search has its own rows, which it only refreshes.
+ * @param {Object} q the queue
+ * @param {Object<string, string>} params
+ * @returns {Promise<Object>} the list, with the filter that it was read for
+ */
+async function loadTasks(q, params) {
+  const filter = filterOf(params), {after, order = 'newest'} = params;
+  if (hasTexts(filter)) {
+    await refreshRows();
+    return {filter};
+  }
+
+  // A list of a state that no task has would read the whole queue.
+  if (q.volatile || q[filter.state] === 0) return {filter};
+  return {filter, ...await get('tasks', {queue: q.name, state: filter.state, after, order}).catch(error => ({error}))};
+}
+
+function stealCard() {
+  const matrix = steals.matrix && heatmap(steals.matrix);
+  return matrix && card('Steal matrix', {note: 'Tasks that each node has taken from another'}, matrix);
+}
+
+/** @param {Object} q the queue */
+const workerCard = q => card('Workers', {note: 'A node claims tasks ahead, so these numbers can exceed its workers.'}, table(q.nodes, [
+  ['Node', n => nodeChip(n.node)],
+  ['Claimed', n => number(n.running), 'num'],
+  ['Can claim ahead', n => number(n.wants), 'num'],
+], {key: n => n.node, none: 'No node works on this queue.'}));
+
 export default {
   title: params => params.name ?? 'Queue',
   parent: 'queues',
-  async load({name, kind, state: taskState, text, after, order = 'newest'}) {
-    loadSteals(name);
-    const queue = await get('queue', {name, kind});
-    // A search for a state that no task has would read the whole queue.
-    const tasks = queue.volatile || queue[taskState] === 0 ? {} : await get('tasks', {queue: name, state: taskState, text, after, order}).catch(error => ({error}));
-    return {queue, tasks, stale: queue.stale};
+  async load(params) {
+    loadSteals(params.name);
+    const queue = await get('queue', {name: params.name, kind: params.kind});
+    return {queue, tasks: await loadTasks(queue, params), stale: queue.stale};
   },
   tools: ({queue: q}) => q.volatile ? badge(`volatile, submitted on ${state.status.node}`) : [
+    sagaOf(q.name) && h('a.button', {href: href('sagas', {name: sagaOf(q.name)})}, 'Show the runs'),
     q.paused && badge('paused', 'warn'), q.settings?.overridden && badge('limits overridden', 'warn'), pauseOrResume(q),
     action('Delete', 'queue.delete', {name: q.name}, {
       danger: true, type: q.name, title: `Delete queue ${q.name}?`, then: () => { location.hash = href('queues'); },
       text: 'Its finished tasks, counts and settings are deleted for good. This fails while it has workers, schedules, dead letters or unfinished tasks.',
     }),
   ],
-  view: ({queue: q, tasks}, params) => [
+  view: ({queue: q, tasks}) => [
     figures(q),
-    h('div.split',
-      card('Over time', {note: `Charts ${recordedSince()}`, kind: 'fill'}, h('div.charts.two',
-        chart('Depth', q.points, [{label: 'ready', of: p => p.ready, color: 'c2'}, {label: 'running', of: p => p.running, color: 'c0'}], {tall: true}),
-        chart('Throughput', q.points, [{label: 'done', of: p => p.succeeded, color: 'c1'}, {label: 'failed', of: p => p.failed, color: 'red'}], {unit: '/s', tall: true}))),
-      card('Steal matrix', {note: 'Tasks that each node has taken from another'}, steals.matrix ? heatmap(steals.matrix) : empty(steals.error?.message ?? 'Asking the nodes…'))),
+    !q.volatile && [errorCard(q), taskList(q, tasks)],
     q.finals && groupList(q),
-    !q.volatile && taskList(q, tasks, params),
-    q.settings && h('div.split.top',
-      card('Workers', {}, table(q.nodes, [['Node', n => nodeChip(n.node)], ['Claimed', n => number(n.running), 'num'], ['Would take', n => number(n.wants), 'num']],
-        {key: n => n.node, none: 'No node works on this queue.'})),
-      h('div.page', card('Settings', {tools: limitTools(q)}, settings(q)))),
-    q.settings && card('Schedules', {}, scheduleTable(q.crons)),
+    q.crons?.length > 0 && card('Schedules', {}, scheduleTable(q.crons)),
+    queueCharts(q.name, q),
+    q.settings && h('div.split.top', workerCard(q), h('div.page', card('Settings', {tools: limitTools(q)}, settings(q)))),
+    stealCard(),
   ],
 };

@@ -5,6 +5,7 @@ import {h} from '../dom.js';
 import {compact, count, nanos, plural} from '../format.js';
 import {href, state} from '../state.js';
 import {actionColumn, badge, card, mono, muted, number, pager, search, table, when} from '../widgets.js';
+import {stateBadge} from './task.js';
 
 export const pauseOrResume = q => q.paused ? action('Resume', 'queue.resume', {name: q.name}) : action('Pause', 'queue.pause', {name: q.name});
 
@@ -17,11 +18,15 @@ function scheduleActions(s) {
   ];
 }
 
+/** @type {(s: {queue: string, name: string}) => string} */
+const runsOf = s => href('schedule', {queue: s.queue, name: s.name});
+
 export const scheduleTable = (schedules, withQueue) => table(schedules, [
-  ['Name', s => h('span.name', s.name)],
+  ['Name', s => h('a.name', {href: runsOf(s), title: 'Show the last runs'}, s.name)],
   withQueue && ['Queue', s => h('a', {href: href('queue', {name: s.queue})}, s.queue)],
   ['Schedule', s => mono(s.schedule)],
   ['Last tick', s => when(s.last_tick)],
+  ['Last outcome', s => s.last_run ? h('a', {href: runsOf(s)}, stateBadge(s.last_run.state), ' ', when(s.last_run.tick)) : muted('–')],
   ['Next tick', s => s.paused ? badge('paused', 'warn') : s.overdue ? badge('overdue', 'bad') : when(s.next_tick)],
   actionColumn(scheduleActions),
 ], {key: s => `${s.queue}\n${s.name}`, none: 'No schedules.'});

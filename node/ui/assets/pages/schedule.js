@@ -1,0 +1,32 @@
+import {get} from '../api.js';
+import {h} from '../dom.js';
+import {clock, plural} from '../format.js';
+import {href} from '../state.js';
+import {card, muted, table, when} from '../widgets.js';
+import {stateBadge} from './task.js';
+
+/**
+ * @param {string} queue
+ * @param {{task?: string, state: string, skipped?: number}} run
+ */
+function taskOf(queue, run) {
+  if (!run.task) return muted('The cluster was restored from a backup, so runs may be missing here.');
+  const link = h('a.mono', {href: href('task', {queue, id: run.task})}, run.task);
+  return run.skipped ? [`${plural(run.skipped, 'tick')} made no task, because `, link, ' held the unique key.'] : link;
+}
+
+export default {
+  title: params => `Schedule ${params.name ?? ''}`,
+  parent: 'queues',
+  load: ({queue, name}) => get('schedule', {queue, name}),
+  view: ({rows}, {queue}) => card('Last runs', {
+    note: [
+      'At most ten, the newest first. An outcome stays here after queue ',
+      h('a', {href: href('queue', {name: queue})}, queue), ' has forgotten its task.',
+    ],
+  }, table(rows, [
+    ['Tick', run => [clock(run.tick), ' ', h('span.note', when(run.tick))]],
+    ['Outcome', run => stateBadge(run.state)],
+    ['Task', run => taskOf(queue, run), 'wide'],
+  ], {none: 'No run has been recorded yet.'})),
+};

@@ -1,0 +1,89 @@
+// Reads that go through a whole queue. They run beside the page's refresh, in parts, and can be cancelled.
+import {queryString} from './api.js';
+import {h} from './dom.js';
+import {count} from './format.js';
+import {state} from './state.js';
+import {meter} from './widgets.js';
+
+/** @typedef {{key?: string, error?: string, payload?: string}} Texts */
+
+const PART_TIMEOUT = 10_000;
+
+/**
+ * getPart reads a view. The texts travel in a header, because proxies log URLs.
+ * @param {string} view
+ * @param {Object} params
+ * @param {Texts} texts
+ * @param {AbortSignal[]} signals
+ * @returns {Promise<Object>}
+ */
+export async function getPart(view, params, texts, ...signals) {
+  const url = new URL('api/' + view + queryString(params), import.meta.url);
+  url.username = url.password = ''; // fetch refuses a URL with credentials
+  const headers = {'Clatter-Search': queryString(texts).slice(1)};
+  const signal = AbortSignal.any([...signals, AbortSignal.timeout(PART_TIMEOUT)]);
+
+  const response = await fetch(url, {headers, signal}).catch(() => { throw new Error('The server does not answer.'); });
+  const body = await response.json().catch(() => null);
+  if (response.ok && body) return body;
+  throw new Error(body?.error ?? `Unexpected answer from the server (HTTP ${response.status}).`);
+}
+
+/** A Scan runs once. Its status is "running", and then "done", "cancelled" or "failed". */
+export class Scan {
+  status = 'running';
+  examined = 0;
+  began = new Date(state.now).toISOString();
+  error = '';
+  #abort = new AbortController();
+
+  /** @param {(scan: Scan) => Promise<void>} work */
+  constructor(work) {
+    work(this).then(() => this.#end('done'), err => this.#end('failed', err.message));
+  }
+
+  #end(status, error = '') {
+    if (this.status !== 'running') return;
+    Object.assign(this, {status, error});
+    state.render();
+  }
+
+  /**
+   * part reads the next part. It throws once the scan is cancelled.
+   * @param {string} view
+   * @param {Object} params
+   * @param {Texts} texts
+   * @returns {Promise<Object>}
+   */
+  async part(view, params, texts = {}) {
+    const answer = await getPart(view, params, texts, this.#abort.signal);
+    this.#abort.signal.throwIfAborted();
+    this.examined += answer.examined;
+    setTimeout(state.render); // after the caller has used the answer
+    return answer;
+  }
+
+  cancel() {
+    if (this.status === 'running') this.status = 'cancelled';
+    this.#abort.abort();
+  }
+}
+
+/**
+ * scanProgress shows how far a running scan has come, with a button that cancels it.
+ * @param {Scan} scan
+ * @param {string} verb
+ * @param {number} total the tasks that it is expected to examine
+ */
+export function scanProgress(scan, verb, total) {
+  total = Math.max(total || 0, scan.examined);
+  const stop = () => {
+    scan.cancel();
+    state.render();
+  };
+  return [
+    meter(scan.examined, total, 'Tasks examined'),
+    h('span', `${verb}: ${count(scan.examined)} of ${count(total)} tasks examined`),
+    h('button', {key: 'stop', type: 'button', onclick: stop}, 'Stop'),
+  ];
+}

@@ -1,0 +1,154 @@
+// The search of a queue's page. It runs once for each filter: a refresh reads only the tasks that it has found.
+//
+// The filter is in the route, whose fragment the browser sends to no server.
+import {getPart, Scan} from './scan.js';
+import {hrefWith, route, state} from './state.js';
+
+/**
+ * @typedef {Object} Filter
+ * @property {string} queue
+ * @property {string} [state]
+ * @property {import('./scan.js').Texts} texts only those that are not empty
+ *
+ * @typedef {Object} Search
+ * @property {Filter} filter
+ * @property {number} changes state.taskChanges when it began
+ * @property {boolean} repeated it follows an action, and was not submitted by the user
+ * @property {Scan} listing finds the rows of one page
+ * @property {string} page the order and the cursor of that page
+ * @property {Object[]} found the rows as the listing saw them
+ * @property {Map<string, Object|null>} current the rows as they are now, by ID; null if one no longer matches
+ * @property {string} [next] the cursor of the next page
+ * @property {boolean} [byID] the key is a task's ID, so it selects nothing as a key
+ * @property {boolean} [trimmed] the key was typed with spaces around it
+ * @property {Scan} [counting] counts the matches, if one page does not hold them all
+ * @property {number} [matches] set only once all are counted
+ */
+
+const PAGE_ROWS = 25;
+
+/** @type {Search|null} */
+let search = null;
+
+/**
+ * filterOf returns the filter in the parameters of a queue's page.
+ * @param {Object<string, string>} params
+ * @returns {Filter}
+ */
+export function filterOf({name, state: tab, text, error, payload}) {
+  const texts = Object.fromEntries(Object.entries({key: text, error, payload}).filter(([, value]) => value));
+  return {queue: name, state: tab || undefined, texts};
+}
+
+/** @type {(filter: Filter) => boolean} */
+export const hasTexts = filter => Object.keys(filter.texts).length > 0;
+
+/** @type {(a: Filter, b: Filter) => boolean} */
+export const sameFilter = (a, b) => JSON.stringify(a) === JSON.stringify(b);
+
+/** forgetSearch stops the search, so that the next call of searchFor starts it again. */
+export function forgetSearch() {
+  search?.listing.cancel();
+  search?.counting?.cancel();
+  search = null;
+}
+
+// A finished search is kept for the way back from a task's page.
+addEventListener('hashchange', () => {
+  const {name, params} = route(), finished = search?.listing.status === 'done' && search.counting?.status !== 'running';
+  const keep = name === 'task' ? finished : name === 'queue' && search && sameFilter(search.filter, filterOf(params));
+  if (!keep) forgetSearch();
+});
+
+/**
+ * searchFor returns the search for the parameters of the current route, and starts what is missing of it.
+ * @param {Object<string, string>} params
+ * @returns {Search}
+ */
+export function searchFor(params) {
+  const filter = filterOf(params), {order = 'newest', after} = params, page = JSON.stringify([order, after]);
+  const repeated = Boolean(search) && sameFilter(search.filter, filter);
+  if (!repeated || search.changes !== state.taskChanges) {
+    forgetSearch();
+    search = {filter, repeated, changes: state.taskChanges};
+  }
+
+  if (search.page !== page) {
+    const s = search;
+    s.listing?.cancel();
+    Object.assign(s, {page, found: [], current: new Map(), next: undefined});
+    s.listing = new Scan(scan => list(s, scan, order, after));
+  }
+  return search;
+}
+
+/**
+ * list finds one page of rows, and then has the matches counted.
+ * @param {Search} s
+ * @param {Scan} scan
+ * @param {string} order
+ * @param {string} [after]
+ */
+async function list(s, scan, order, after) {
+  await findRows(s, scan, order, after);
+
+  // A pasted key often has a space at its end. The route then gets the trimmed key, so the field shows what matched.
+  // A purge of the key with the space must not lead on to the tasks of another key.
+  const {key} = s.filter.texts, trimmed = key?.trim(), unknown = !after && !s.repeated && s.found.length === 0;
+  if (unknown && trimmed && trimmed !== key && sameFilter(s.filter, filterOf(route().params))) {
+    history.replaceState(null, '', hrefWith({text: trimmed}));
+    Object.assign(s, {filter: filterOf(route().params), trimmed: true});
+    scan.examined = 0;
+    await findRows(s, scan, order, after);
+  }
+
+  if (s.counting) return;
+  if (!after && !s.next) s.matches = s.found.length;
+  else s.counting = new Scan(counting => countMatches(s, counting));
+}
+
+/**
+ * @param {Search} s
+ * @param {Scan} scan
+ * @param {string} order
+ * @param {string} [after]
+ */
+async function findRows(s, scan, order, after) {
+  const {queue, state: tab, texts} = s.filter;
+  do {
+    const part = await scan.part('search', {queue, state: tab, order, after, limit: PAGE_ROWS - s.found.length}, texts);
+    s.found.push(...part.rows ?? []);
+    s.byID = part.by_id;
+    s.next = after = part.next;
+  } while (after && s.found.length < PAGE_ROWS);
+}
+
+/**
+ * @param {Search} s
+ * @param {Scan} scan
+ */
+async function countMatches(s, scan) {
+  const {queue, state: tab, texts} = s.filter;
+  let matches = 0, after;
+  do {
+    const part = await scan.part('count', {queue, state: tab, after}, texts);
+    matches += part.tasks;
+    after = part.next;
+  } while (after);
+  s.matches = matches;
+}
+
+/** refreshRows reads the tasks that the search has found again, by their IDs. After a failure they stay as they are. */
+export async function refreshRows() {
+  if (!search?.found.length) return;
+  const {filter: {queue, state: tab, texts}, current} = search, ids = search.found.map(t => t.id);
+  const part = await getPart('search', {queue, state: tab, ids: ids.join()}, texts).catch(() => null);
+  if (!part) return;
+
+  // Large payloads can end the answer early, and it then says nothing about the other tasks.
+  if (!part.next) ids.forEach(id => current.set(id, null));
+  for (const t of part.rows ?? []) current.set(t.id, t);
+}
+
+/** @type {(s: Search) => Object[]} */
+export const rowsOf = s => s.found.map(t => s.current.has(t.id) ? s.current.get(t.id) : t).filter(Boolean);
