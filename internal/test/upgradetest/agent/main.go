@@ -120,6 +120,8 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 		return "null", nil
 	case "mail":
 		return mailCommand(ctx, n, arg)
+	case "texts":
+		return "null", textsCommand(ctx, n, arg)
 	case "saga":
 		return sagaCommand(ctx, n, arg)
 	case "fill": // MANIFEST LEVEL [no-schedules] [large]
