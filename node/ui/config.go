@@ -34,7 +34,8 @@ type Permission string
 // The permissions.
 const (
 	// ReadValues shows the values of keys, task payloads and error texts, saga state, what
-	// leaders announced, and the metadata and check errors of service instances.
+	// leaders announced, and the metadata and check errors of service instances. A search by
+	// error or payload text needs it too, as do counts and actions by such a text.
 	ReadValues Permission = "read_values"
 
 	// Operate allows actions, such as revoking a lock, pausing a queue or deleting a key.

@@ -18,6 +18,8 @@
 // An action is a JSON POST that must pass [http.CrossOriginProtection]. The content security policy
 // allows no inline script or style and no framing, and names are only ever shown as text.
 //
+// The texts of a task search travel in the header Clatter-Search, because proxies log URLs. A proxy must pass it on.
+//
 // The pages need a browser from 2024 or later. They work by keyboard, and "/" moves to the search field.
 //
 // # Limits
