@@ -1,7 +1,7 @@
 import {action} from '../actions.js';
 import {get} from '../api.js';
 import {h} from '../dom.js';
-import {clip, count} from '../format.js';
+import {clipMiddle, count} from '../format.js';
 import {href} from '../state.js';
 import {actionColumn, badge, card, muted, number, pager, search, table, tabs, when} from '../widgets.js';
 import {runActions, statusBadge, steps} from './run.js';
@@ -37,7 +37,7 @@ const runTable = (name, runs, {searching, note, none}) => card(`Runs of ${name}`
     ['Status', statusBadge],
     ['Steps', steps],
     ['Updated', r => when(r.updated)],
-    ['Error', r => muted(clip(r.error, 90)), 'wide'],
+    ['Error', r => muted(clipMiddle(r.error, 90)), 'wide'],
     actionColumn(runActions),
   ], {key: r => r.id, none}),
   pager(runs.next));
