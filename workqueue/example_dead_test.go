@@ -7,34 +7,54 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// reactToDead calls react for each dead task of q, and then purges the task, so that it can no longer be
-// redriven. After a crash between the two steps the task is seen again, so react must be idempotent.
-func reactToDead[T any](ctx context.Context, q *workqueue.Queue[T], react func(workqueue.TaskInfo) error) error {
-	var failed []error
-	for t, err := range q.List(ctx, workqueue.Filter{States: []string{"dead"}}) {
-		if err != nil {
+// reactToDead calls react for each task of q that dies, until ctx ends. Of the nodes that call it with the same
+// name, one at a time does the work. After a crash or an error, the last task is seen again, so react must be
+// idempotent.
+func reactToDead[T any](
+	ctx context.Context, n *node.Node, q *workqueue.Queue[T], name string,
+	react func(context.Context, workqueue.TaskInfo) error,
+) error {
+	cursors := n.KV("cursors/")
+	return n.Election(name).Keep(ctx, func(ctx context.Context, l *election.Leadership) error {
+		stored, err := cursors.Get(ctx, name) // without a cursor, Ends begins at the oldest dead task
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
 			return err
 		}
-		if err = react(t); err == nil {
-			_, err = q.Purge(ctx, workqueue.Filter{IDs: []workqueue.TaskID{t.ID}})
+
+		for end, err := range q.Ends(ctx, string(stored.Value), "dead") {
+			switch {
+			case errors.Is(err, workqueue.ErrGap):
+				slog.WarnContext(ctx, "dead tasks were missed", "follower", name, "missed", end.Missed) // -1 is unknown
+			case err != nil:
+				return err
+			default:
+				if err := react(ctx, end.Task); err != nil {
+					return err // Keep logs it, and starts again from the stored cursor
+				}
+			}
+
+			// The guard keeps a former leader from moving the cursor back.
+			if _, err := cursors.Put(ctx, name, []byte(end.Cursor), kv.Guard(l)); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			failed = append(failed, err) // one such task must not hold up the others
-		}
-	}
-	return errors.Join(failed...)
+		return nil
+	})
 }
 
-// A schedule reacts to dead tasks. Unlike a check of LastAttempt in the handler, it also sees the tasks that
-// expired or crashed their workers, and a crash cannot make it miss one.
+// One node reacts to dead tasks, and stores its cursor. Unlike a check of LastAttempt in the handler, it also sees
+// the tasks that expired or crashed their workers, and a crash cannot make it miss one.
 func Example_deadTasks() {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
-	err := node.Run(ctx, node.Config{Logger: slog.New(slog.DiscardHandler)}, func(ctx context.Context, n *node.Node) error {
+	cfg := node.Config{Logger: slog.New(slog.DiscardHandler)}
+	err := node.Run(ctx, cfg, func(ctx context.Context, n *node.Node) error {
 		emails, err := workqueue.Open[string](n, "emails", workqueue.Config{MaxAttempts: 1})
 		if err != nil {
 			return err
@@ -48,31 +68,15 @@ func Example_deadTasks() {
 			}, workqueue.Workers{N: 1})
 		}()
 
-		// The next tick repeats the work, so one attempt is enough. Unique keeps two runs from overlapping.
-		sweeps, err := workqueue.Open[time.Time](n, "dead-emails", workqueue.Config{MaxAttempts: 1})
-		if err != nil {
-			return err
-		}
-		every := workqueue.Every(100 * time.Millisecond) // a real program would take a minute
-		err = sweeps.Cron(ctx, "sweep", every, func(tick time.Time) time.Time { return tick }, workqueue.RunOnce, workqueue.Unique("sweep", 0))
-		if err != nil {
-			return err
-		}
-		reported := map[workqueue.TaskID]bool{} // a real program would keep this where it survives a crash
-		return sweeps.Handle(ctx, func(ctx context.Context, _ *workqueue.Task[time.Time]) error {
-			return reactToDead(ctx, emails, func(t workqueue.TaskInfo) error {
-				var address string
-				if err := t.Payload(&address); err != nil {
-					return err
-				}
-				if !reported[t.ID] {
-					reported[t.ID] = true
-					fmt.Printf("the email to %s was not sent: %s\n", address, t.Err)
-				}
-				stop() // ends the example
-				return nil
-			})
-		}, workqueue.Workers{N: 1})
+		return reactToDead(ctx, n, emails, "dead-emails", func(_ context.Context, t workqueue.TaskInfo) error {
+			var address string
+			if err := t.Payload(&address); err != nil {
+				return err
+			}
+			fmt.Printf("the email to %s was not sent: %s\n", address, t.Err)
+			stop() // ends the example
+			return nil
+		})
 	})
 	if err != nil {
 		fmt.Println(err)

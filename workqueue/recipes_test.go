@@ -43,7 +43,7 @@ func TestTheRecipeForDeadTasksRepeatsAFailedReactionAndContinuesAfterAGap(t *tes
 		q, err := workqueue.Open[string](n, "emails", workqueue.Config{})
 		require.NoError(t, err)
 		die := func() workqueue.TaskID {
-			id, err := q.Submit(t.Context(), "", workqueue.Delay(time.Hour), workqueue.ExpireAfter(time.Second))
+			id, err := q.Submit(t.Context(), "", workqueue.ExpireAfter(time.Second)) // there is no worker
 			require.NoError(t, err)
 			time.Sleep(2 * time.Second)
 			return id
