@@ -143,7 +143,7 @@ func TestAnActionByTextChangesExactlyItsMatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, q := t.Context(), openShipping(t, nodetest.Single(t), "orders", workqueue.Config{})
 		q.work()
-		note := strings.Repeat("x", 400<<10) // each part of a search then ends after two tasks
+		note := strings.Repeat("x", 40<<10) // each part of a search then ends after two tasks
 		a := q.run(shipment{Order: 4711, Fail: "tenant a: timeout", Note: note})
 		b := q.run(shipment{Order: 4712, Fail: "tenant b: 410 Gone", Note: note})
 		c := q.run(shipment{Order: 4713, Fail: "tenant c: timeout", Note: note})

@@ -127,9 +127,12 @@ const (
 	MaxText = command.MaxSearchText
 
 	defaultPage  = 100
-	maxQueries   = 128     // for one page; each looks at 10 000 tasks
+	maxQueries   = 128     // for one page; each looks at up to 10 000 tasks
 	maxPageBytes = 8 << 20 // of payloads and results
 	maxIDs       = 10_000
+
+	// maxTextTime ends a page of a search by text, whose queries are short and many, on a slow network too.
+	maxTextTime = time.Second
 )
 
 // query returns the first query of the search.
@@ -215,7 +218,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 	}
 
 	page, limit := Page{Tasks: []Task{}}, min(cmp.Or(s.Limit, defaultPage), MaxPage)
-	read := in.taskReader(ctx, queue)
+	read, began := in.taskReader(ctx, queue), time.Now()
 	for i, size := 0, 0; i < maxQueries && size < maxPageBytes && len(page.Tasks) < limit; i++ {
 		var list command.TaskList
 		q.Limit = uint64(limit - len(page.Tasks))
@@ -236,6 +239,9 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 		q.Seq = uint64(list.Next)
 		if q.Seq == 0 {
 			return page, nil
+		}
+		if q.Filter.HasText() && time.Since(began) > maxTextTime {
+			break
 		}
 	}
 	page.Next = formatID(command.TaskID(q.Seq))
