@@ -1,13 +1,11 @@
 // Reads that go through a whole queue. They run beside the page's refresh, in parts, and can be cancelled.
-import {queryString} from './api.js';
+import {get, queryString} from './api.js';
 import {h} from './dom.js';
 import {count} from './format.js';
 import {state} from './state.js';
 import {meter} from './widgets.js';
 
 /** @typedef {{key?: string, error?: string, payload?: string}} Texts */
-
-const PART_TIMEOUT = 10_000;
 
 /**
  * getPart reads a view. The texts travel in a header, because proxies log URLs.
@@ -17,16 +15,8 @@ const PART_TIMEOUT = 10_000;
  * @param {AbortSignal[]} signals
  * @returns {Promise<Object>}
  */
-export async function getPart(view, params, texts, ...signals) {
-  const url = new URL('api/' + view + queryString(params), import.meta.url);
-  url.username = url.password = ''; // fetch refuses a URL with credentials
-  const headers = {'Clatter-Search': queryString(texts).slice(1)};
-  const signal = AbortSignal.any([...signals, AbortSignal.timeout(PART_TIMEOUT)]);
-
-  const response = await fetch(url, {headers, signal}).catch(() => { throw new Error('The server does not answer.'); });
-  const body = await response.json().catch(() => null);
-  if (response.ok && body) return body;
-  throw new Error(body?.error ?? `Unexpected answer from the server (HTTP ${response.status}).`);
+export function getPart(view, params, texts, ...signals) {
+  return get(view, params, AbortSignal.any(signals), {'Clatter-Search': queryString(texts).slice(1)});
 }
 
 /** A Scan runs once. Its status is "running", and then "done", "cancelled" or "failed". */
