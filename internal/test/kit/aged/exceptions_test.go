@@ -23,6 +23,7 @@ var exceptions = []exception{
 		[]string{"o.values.Fields(", "o.hidden.Fields("}, []string{"&m.Queue", "&m.MaxReady", "&m.Retention", "&m.MaxCrashes", "&m.DeadRetention"},
 		"these settings cannot be overridden",
 	},
+	{[]string{"m.Filter.Fields("}, []string{"&none"}, "a filter with a text has its states after the text, and none here"},
 	{[]string{"fields.go"}, []string{"&t.blames"}, "only versions 1 to 4 add to it"},
 	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
 	{[]string{"bucket.go"}, []string{"k.Uint64(&b.at)"}, "only versions 1 and 2 write it in this way"},
