@@ -42,9 +42,14 @@ func cursorScope(queue string, states uint64) uint32 {
 
 // text returns the cursor with its checksum, in characters that are safe in a URL and in a shell.
 func (c *cursor) text(scope uint32) string {
-	b := command.Encode(c)
+	// Not command.Encode, whose allocations a follower would pay for each end.
+	k := codec.Writer(make([]byte, 0, 64), 0)
+	c.Fields(&k)
+	b := k.Written()
 	b = binary.BigEndian.AppendUint32(b, crc32.Update(scope, crc32.IEEETable, b))
-	return cursorFormat + base64.RawURLEncoding.EncodeToString(b)
+
+	text := append(make([]byte, 0, 96), cursorFormat...)
+	return string(base64.RawURLEncoding.AppendEncode(text, b))
 }
 
 // parseCursor reads what text has returned for the same scope.
