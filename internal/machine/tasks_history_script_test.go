@@ -16,6 +16,9 @@ func init() {
 			QueueSettings: command.QueueSettings{Queue: a.word(0)}, Set: command.SetKeepPayloads, Withdraw: a.has("off"),
 		}
 	}
+	verbs["worker"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: a.word(0)}, Worker: true}
+	}
 	queries["search"] = func(s *script, a args) {
 		q := &command.Query{Kind: command.QueryTasks, Name: a.word(1), After: a.option("key", ""), Filter: a.filter()}
 		s.show(q, func(b []byte) string {

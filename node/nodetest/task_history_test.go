@@ -182,8 +182,14 @@ func TestAKeptKeyMatchesOnlyIfTheFilterNamesStates(t *testing.T) {
 				q.finds(f, first, second)
 			}
 
+			for task, err := range q.List(t.Context(), workqueue.Filter{}) {
+				require.NoError(t, err)
+				require.Empty(t, task.OrderKey)
+			}
+
 			task, err := q.Info(t.Context(), first)
 			require.NoError(t, err)
+			require.NotEmpty(t, task.OrderKey)
 			require.Empty(t, task.Unique)
 			require.LessOrEqual(t, len(task.UniqueKey), 64)
 			q.changed(2)(q.Purge(t.Context(), workqueue.Filter{Key: task.UniqueKey, States: done}))
@@ -194,11 +200,11 @@ func TestAKeptKeyMatchesOnlyIfTheFilterNamesStates(t *testing.T) {
 func TestPayloadsAreKeptOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.Single(t)
+		n := nodetest.New(t, 3).Node(0)
 		plain := openShipping(t, n, "plain", workqueue.Config{})
 		keeping := openShipping(t, n, "keeping", workqueue.Config{KeepPayloads: true})
 		plain.work()
-		keeping.work()
+		stop := keeping.work()
 
 		plain.run(shipment{Order: 4711})
 		plain.finds(workqueue.Filter{PayloadContains: "4711"})
@@ -210,6 +216,35 @@ func TestPayloadsAreKeptOnlyOnRequest(t *testing.T) {
 		var job shipment
 		require.NoError(t, task.Payload(&job))
 		require.Equal(t, 4711, job.Order)
+
+		// The last task of a worker that stops ends after the worker has withdrawn its settings.
+		last := keeping.add(shipment{Order: 4712, Takes: 2 * time.Second})
+		time.Sleep(time.Second)
+		stop()
+		time.Sleep(5 * time.Second)
+		keeping.finds(workqueue.Filter{PayloadContains: "4712", States: []string{"done"}}, last)
+	})
+}
+
+func TestALimitedCancelByTextStartsNoneOfItsDistantMatches(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q := openShipping(t, nodetest.Single(t), "orders", workqueue.Config{})
+		q.work()
+		first := q.add(shipment{Order: 4711}, workqueue.OrderKey("k"), workqueue.Delay(time.Hour))
+		for range 20 { // each is a part of the search
+			q.add(shipment{Note: strings.Repeat("x", 64<<10)}, workqueue.Delay(time.Hour))
+		}
+		second := q.add(shipment{Order: 4711}, workqueue.OrderKey("k"))
+		third := q.add(shipment{Order: 4711}, workqueue.After(first))
+		beyond := q.add(shipment{Order: 4711}, workqueue.Delay(time.Hour))
+
+		q.changed(3)(q.CancelAll(t.Context(), workqueue.Filter{PayloadContains: "4711", Limit: 3}, "withdrawn"))
+		q.finds(workqueue.Filter{States: []string{"cancelled"}, ErrContains: "withdrawn"}, first, second, third)
+		q.finds(workqueue.Filter{PayloadContains: "4711"}, beyond)
+		task, err := q.Info(t.Context(), second)
+		require.NoError(t, err)
+		require.Zero(t, task.Attempts)
 	})
 }
 
