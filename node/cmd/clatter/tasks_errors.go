@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -67,7 +68,7 @@ func (c errorCounts) tables(s inspect.Search) []*table {
 	rows.empty = "No errors."
 	without := c.Tasks - c.Other
 	for _, e := range c.Errors {
-		rows.add(e.Tasks, excerpt(e.Err))
+		rows.add(e.Tasks, errorLabel(e))
 		without -= e.Tasks
 	}
 
@@ -81,6 +82,15 @@ func (c errorCounts) tables(s inspect.Search) []*table {
 	summary := newTable()
 	summary.add(line + ".")
 	return []*table{rows, summary}
+}
+
+// errorLabel returns the first line of an error, and the later line that tells it from the others, if there is one.
+func errorLabel(e inspect.ErrorCount) string {
+	first, rest, _ := strings.Cut(strings.TrimSpace(e.Err), "\n")
+	if text := strings.TrimSpace(e.Search); !strings.Contains(first, text) && strings.Contains(rest, text) {
+		return excerpt(first) + " ... " + excerpt(text)
+	}
+	return excerpt(first)
 }
 
 // noteErrorSearches prints the commands that list the tasks of the most frequent errors.

@@ -131,7 +131,7 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
 	}
 	if dead := q.Dead - q.Expired; dead > 0 { // a redrive leaves expired tasks alone
-		e.reportOn(q.Name, Note, "dead_tasks", "Read their errors with "+Command("tasks list --state dead", q.Name)+", fix the cause, and run "+Command("tasks redrive", q.Name)+".",
+		e.reportOn(q.Name, Note, "dead_tasks", "Count their errors with "+Command("tasks errors", q.Name)+" or list them with "+Command("tasks list --state dead", q.Name)+", fix the cause, and run "+Command("tasks redrive", q.Name)+".",
 			"Queue %s has %s.", name, display.Count(dead, "dead task"))
 	}
 	if q.Expired > 0 {

@@ -9,8 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// maxErrors is the most error texts that a Tally tells apart.
-const maxErrors = 1000
+const (
+	maxErrors     = 1000 // the error texts that a Tally tells apart
+	comparedRows  = 50   // the most frequent errors, whose search texts are chosen to differ
+	maxCandidates = 16   // the parts of an error that are tried as its search text
+)
 
 // Tally counts tasks and their errors.
 type Tally struct {
@@ -67,7 +70,7 @@ func (t *Tally) Add(next Tally) {
 			continue
 		}
 		index[e.Err] = len(t.Errors)
-		e.Search = searchText(e.Err)
+		e.Search = searchText(e.Err, nil)
 		t.Errors = append(t.Errors, e)
 	}
 
@@ -79,16 +82,42 @@ func (t *Tally) Add(next Tally) {
 		t.Other += e.Tasks
 	}
 	t.Errors = slices.Delete(t.Errors, kept, len(t.Errors))
+
+	top := t.Errors[:min(kept, comparedRows)]
+	for i := range top {
+		top[i].Search = searchText(top[i].Err, top)
+	}
 }
 
-// searchText returns the part of an error by which a user can search for it. That is its first line, because the
-// rest is usually a stack trace or a response. Any other control character or invalid byte also ends the line, since
-// those survive neither JSON nor a text field. Of a long line it is the end, where Go puts the cause.
-func searchText(err string) string {
-	for line := range strings.FieldsFuncSeq(err, func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }) {
-		if strings.TrimSpace(line) != "" {
-			return strings.ToValidUTF8(line[max(len(line)-MaxText, 0):], "")
+// searchText returns the part of an error by which a user can search for it: the first of its candidates that none
+// of the others contains, or else the first of all.
+func searchText(err string, others []ErrorCount) string {
+	candidates := searchCandidates(err)
+	for _, text := range candidates {
+		if !slices.ContainsFunc(others, func(e ErrorCount) bool { return e.Err != err && strings.Contains(e.Err, text) }) {
+			return text
 		}
 	}
-	return ""
+
+	if len(candidates) == 0 {
+		return ""
+	}
+	return candidates[0]
+}
+
+// searchCandidates returns the first lines of an error. Any control character or invalid byte ends a line, since
+// those survive neither JSON nor a text field. Of a long line it returns the end, where Go puts the cause, and then
+// the start.
+func searchCandidates(err string) (texts []string) {
+	for line := range strings.FieldsFuncSeq(err, func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }) {
+		switch {
+		case len(texts) >= maxCandidates:
+			return texts
+		case len(line) > MaxText:
+			texts = append(texts, strings.ToValidUTF8(line[len(line)-MaxText:], ""), strings.ToValidUTF8(line[:MaxText], ""))
+		case strings.TrimSpace(line) != "":
+			texts = append(texts, line)
+		}
+	}
+	return texts
 }

@@ -29,7 +29,8 @@ func TestEachCountedErrorLeadsToItsTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		q, in := open(t, n, "app/mail", workqueue.Config{}), New(n)
-		texts := []string{"timeout", "panic: nil map\n\tmain.go:7", "call: " + strings.Repeat("ü", 300) + ": refused", "\xff\x1b[2J bad"}
+		long := strings.Repeat("ü", 300) + ": refused"
+		texts := []string{"charge failed\ngateway: 503", "charge failed\ncard is stolen", "tenant a: " + long, "tenant b: " + long, "\xff\x1b[2J bad"}
 		for i, text := range texts {
 			for range len(texts) - i {
 				fail(t, q, workqueue.Dead(errors.New(text)))
@@ -40,7 +41,7 @@ func TestEachCountedErrorLeadsToItsTasks(t *testing.T) {
 
 		tally, err := in.Tally(t.Context(), "app/mail", Search{States: []string{"dead"}})
 		require.NoError(t, err)
-		require.Equal(t, 10, tally.Tasks)
+		require.Equal(t, 15, tally.Tasks)
 		require.Len(t, tally.Errors, len(texts))
 		for i, e := range tally.Errors {
 			require.Equal(t, len(texts)-i, e.Tasks)
@@ -49,7 +50,7 @@ func TestEachCountedErrorLeadsToItsTasks(t *testing.T) {
 
 		d, err := in.Queue(t.Context(), "app/mail")
 		require.NoError(t, err)
-		require.Equal(t, [3]int{12, 12, 11}, [3]int{tally.Examined, d.Total(), d.FailedAttempts})
+		require.Equal(t, [3]int{17, 17, 16}, [3]int{tally.Examined, d.Total(), d.FailedAttempts})
 	})
 }
 

@@ -64,8 +64,16 @@ function add(t, taskState, part) {
   t.other += part.other;
   for (const {err, search, tasks} of part.errors ?? []) {
     if (!t.rows.has(err) && t.rows.size < KEPT_ROWS) t.rows.set(err, {err, search, dead: 0, retry: 0});
-    if (t.rows.has(err)) t.rows.get(err)[taskState] += tasks;
-    else t.other += tasks;
+    const row = t.rows.get(err);
+    if (!row) {
+      t.other += tasks;
+      continue;
+    }
+    row[taskState] += tasks;
+
+    // The server compares only the errors of one part, so a later part may know a better text.
+    const alsoFinds = other => other.err !== err && other.err.includes(row.search);
+    if (search !== row.search && part.errors.some(alsoFinds)) row.search = search;
   }
 }
 
