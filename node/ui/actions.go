@@ -18,6 +18,9 @@ import (
 const (
 	actionTimeout  = 20 * time.Second
 	maxActionBytes = 16 << 10
+
+	// textActionTimeout is for a change by text, which searches the whole queue with a commit for each part.
+	textActionTimeout = 10 * time.Minute
 )
 
 // An action changes the cluster and returns a sentence that says what it did. The sentence goes to
@@ -101,7 +104,11 @@ func (d *dashboard) serveAction(w http.ResponseWriter, r *http.Request, name str
 		writeError(w, err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	timeout := actionTimeout
+	if args.Tasks.hasTexts() {
+		timeout = textActionTimeout
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	message, err := do(d, ctx, args)
 	log := d.actionLog(r, name)

@@ -59,13 +59,13 @@ async function request(path, options, timeout, signal) {
 export const get = (view, params, signal, headers) => request('api/' + view + queryString(params), {headers}, 10_000, signal);
 
 /**
- * Sends JSON and returns the answer.
- * @param {string} path a path below _clatter/, such as "action/queue.pause"; a name without a slash is an action
- * @param {object} body
- * @param {AbortSignal} [signal] cancels the request
+ * Performs an action and returns the answer. It waits a little longer than the server allows the action.
+ * @param {string} action such as "queue.pause"
+ * @param {{tasks?: {error?: string, payload?: string}}} body
  * @returns {Promise<object>}
  */
-export function post(path, body, signal) {
+export function post(action, body) {
   const options = {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)};
-  return request(path.includes('/') ? path : 'action/' + path, options, 30_000, signal);
+  const byText = Boolean(body?.tasks?.error || body?.tasks?.payload);
+  return request('action/' + action, options, byText ? 610_000 : 30_000);
 }
