@@ -14,8 +14,8 @@ import (
 )
 
 // reactToDead calls react for each task of q that dies, until ctx ends. Of the nodes that call it with the same
-// name, one at a time does the work. After a crash or an error, the last task is seen again, so react must be
-// idempotent.
+// name, one at a time does the work. After a crash or an error, the tasks since the stored cursor are seen again, so
+// react must be idempotent.
 func reactToDead[T any](
 	ctx context.Context, n *node.Node, q *workqueue.Queue[T], name string,
 	react func(context.Context, workqueue.TaskInfo) error,
@@ -39,9 +39,10 @@ func reactToDead[T any](
 				}
 			}
 
-			// The guard keeps a former leader from moving the cursor back.
-			if _, err := cursors.Put(ctx, name, []byte(end.Cursor), kv.Guard(l)); err != nil {
-				return err
+			// The guard keeps a former leader from moving the cursor back. If a full cluster refuses the write,
+			// starting again would repeat this reaction for ever, so a later write catches up instead.
+			if _, err := cursors.Put(ctx, name, []byte(end.Cursor), kv.Guard(l)); err != nil && ctx.Err() == nil {
+				slog.WarnContext(ctx, "the cursor was not stored", "follower", name, "err", err)
 			}
 		}
 		return nil

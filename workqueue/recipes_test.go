@@ -3,6 +3,7 @@ package workqueue_test
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -33,6 +35,36 @@ func TestTheRecipeForSchedulesOutlivesAKeyThatIsNoValidName(t *testing.T) {
 		schedules, err := q.Crons(t.Context())
 		require.NoError(t, err)
 		require.Len(t, schedules, 1)
+	})
+}
+
+func TestTheRecipeForDeadTasksGoesOnIfItsCursorIsRefused(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		require.NoError(t, n.Admin().SetLimit(t.Context(), node.LimitKeys, 1))
+		for i := 0; ; i++ {
+			if _, err := n.KV("").Put(t.Context(), strconv.Itoa(i), nil); err != nil {
+				break
+			}
+		}
+
+		q, err := workqueue.Open[string](n, "emails", workqueue.Config{})
+		require.NoError(t, err)
+		var dead, reactions []workqueue.TaskID
+		for range 2 {
+			id, err := q.Submit(t.Context(), "", workqueue.ExpireAfter(time.Second)) // there is no worker
+			require.NoError(t, err)
+			dead = append(dead, id)
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		require.NoError(t, reactToDead(ctx, n, q, "follower", func(_ context.Context, task workqueue.TaskInfo) error {
+			reactions = append(reactions, task.ID)
+			return nil
+		}))
+		require.Equal(t, dead, reactions)
 	})
 }
 
