@@ -367,7 +367,9 @@ func (o *onCall) hostileTexts(t *testing.T, b *tab) {
 		_, err := q.Submit(t.Context(), order{Customer: key}, workqueue.OrderKey(key))
 		require.NoError(t, err)
 	}
-	drain(t, q, func(x order) error { return workqueue.Dead(errors.New(x.Customer + "\n\u202e" + strings.Repeat("é", 300))) })
+	drain(t, q, func(x order) error {
+		return workqueue.Dead(errors.New(x.Customer + "\n\u202e" + strings.Repeat("é", 300)))
+	})
 
 	b.open("queue?name=hostile")
 	b.click("main button", "Count errors")
