@@ -187,9 +187,13 @@ func TestAKeptKeyMatchesOnlyIfTheFilterNamesStates(t *testing.T) {
 				require.Empty(t, task.OrderKey)
 			}
 
+			for task, err := range q.List(t.Context(), workqueue.Filter{IDs: []workqueue.TaskID{first}}) {
+				require.NoError(t, err)
+				require.NotEmpty(t, task.OrderKey)
+			}
+
 			task, err := q.Info(t.Context(), first)
 			require.NoError(t, err)
-			require.NotEmpty(t, task.OrderKey)
 			require.Empty(t, task.Unique)
 			require.LessOrEqual(t, len(task.UniqueKey), 64)
 			q.changed(2)(q.Purge(t.Context(), workqueue.Filter{Key: task.UniqueKey, States: done}))

@@ -269,7 +269,7 @@ func (in *Inspector) keyFilter(ctx context.Context, key string) (func(*command.T
 // Task returns one task with its payload and result.
 func (in *Inspector) Task(ctx context.Context, queue, id string) (Task, error) {
 	var list command.TaskList
-	q, err := (&Search{States: States, IDs: []string{id}, Payloads: true}).query(queue)
+	q, err := (&Search{IDs: []string{id}, Payloads: true}).query(queue)
 	if err == nil {
 		err = in.query(ctx, &q, &list)
 	}

@@ -2,6 +2,7 @@ package tasktable
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,21 +21,23 @@ func encoded(tb testing.TB, v any) []byte {
 
 func TestAPayloadIsSearchedByItsStringsAndIntegers(t *testing.T) {
 	// Each value follows tokens of every length, which the scanner must skip exactly.
-	before := []any{1.5, float32(2.5), time.Unix(1, 0), time.Unix(1, 1), time.Unix(1<<40, 1), nil, true, make([]bool, 20), make([]bool, 70_000)}
+	before := []any{1.5, float32(2.5), time.Unix(1, 0), time.Unix(1, 1), time.Unix(1<<40, 1), nil, true, make([]bool, 20), make([]bool, 1<<16)}
+	plain := encoded(t, before)
 	for text, value := range map[string]any{
 		"7": 7, "-7": -7, "200": 200, "-100": -100, "4711": 4711, "-4711": -4711, "70000": 70_000, "-70000": -70_000,
 		"18446744073709551615": uint64(math.MaxUint64), "-9223372036854775808": int64(math.MinInt64),
 		"Müller": "Ms Müller", "long": strings.Repeat("x", 300) + "long", "bytes": []byte("some bytes"),
 		"Field": struct{ Field bool }{},
 	} {
-		require.True(t, payloadHas(encoded(t, []any{before, value}), []byte(text)), text)
-		require.False(t, payloadHas(encoded(t, before), []byte(text)), text)
+		require.True(t, payloadHas(slices.Concat(plain, encoded(t, value)), []byte(text)), text)
+		require.False(t, payloadHas(plain, []byte(text)), text)
 	}
 }
 
 func TestTheEncodingOfAPayloadIsNotItsText(t *testing.T) {
 	require.False(t, payloadHas(encoded(t, []int{'a', 'b'}), []byte("ab")))
 	require.False(t, payloadHas(encoded(t, []int{'1'}), []byte("1")))
+	require.False(t, payloadHas(encoded(t, []any{1.5, float32(1.5), time.Unix(0, 0)}), []byte("0")))
 	require.False(t, payloadHas(encoded(t, []int{47, 11}), []byte("4711")))
 }
 
