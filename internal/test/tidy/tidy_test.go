@@ -209,6 +209,7 @@ var realTime = map[string]string{
 	"node/kill_test.go":    "the same",
 	"node/history_test.go": "the same",
 
+	"node/history_bench_test.go":           "benchmarks of real nodes pace a follower and wait for retention; it has no test",
 	"node/schedule_bench_test.go":          "a benchmark of real nodes waits for their ticks; it has no test",
 	"internal/test/memory/service_test.go": "the service, which is a real process, polls for the file that starts its workers",
 
@@ -223,7 +224,8 @@ var realTime = map[string]string{
 
 // usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
-	helpers := []string{"inBubble", "bubble", "withCharter", "trials", "simulate", "inCluster", "withMembers", "onPlatform"}
+	helpers := []string{"inBubble", "bubble", "withCharter", "trials", "simulate", "inCluster", "withMembers", "onPlatform", "inFakeTime"}
+	helpers = append(helpers, "mailRig", "endsCluster") // these rigs exist only in a bubble
 	for n := range ast.Preorder(f.text) {
 		if id, ok := n.(*ast.Ident); ok && slices.Contains(helpers, id.Name) {
 			return true

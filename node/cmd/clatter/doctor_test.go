@@ -146,7 +146,7 @@ func TestPastedAdviceReachesTheSameClusterAndEndsTheFindings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "the secret")
 	require.NoError(t, os.WriteFile(file, []byte(testSecret), 0o600))
 	bare := shell{}.with("CLATTER_TIMEOUT=" + patience.String())
-	require.Equal(t, 5, bare.paste(t, bare.with("CLATTER_ADDR="+addr).run(t, "doctor", "--secret-file", file).stdout))
+	require.Equal(t, 6, bare.paste(t, bare.with("CLATTER_ADDR="+addr).run(t, "doctor", "--secret-file", file).stdout))
 	require.NotContains(t, c.run(t, "doctor").stdout, name)
 }
 
