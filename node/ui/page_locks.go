@@ -26,8 +26,8 @@ type locksView struct {
 	list[lock.Info]
 	Contended []lock.Info `json:"contended"` // for the wait graph: the longest queues first
 
-	// Hidden is the prefix of the shards' locks if this page has skipped some. Total includes them.
-	Hidden string `json:"hidden,omitempty"`
+	// Hidden reports that this page has skipped locks of shards. Total includes them.
+	Hidden bool `json:"hidden,omitempty"`
 }
 
 func (r request) space() command.Space {
@@ -53,10 +53,10 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 	if err := r.checkVisible(prefix); err != nil {
 		return nil, err
 	}
-	hidden := ""
+	hidden := false
 	page, stale, err := d.names(ctx, r.space(), prefix, r.skipHidden(r.Get("after")))
 	if i := slices.IndexFunc(page.Locks, func(l command.LockInfo) bool { return inspect.HidesLock(prefix, l.Name) }); i >= 0 {
-		hidden = shard.Prefix
+		hidden = true
 		before := page.Locks[:i]
 		page, stale, err = d.names(ctx, r.space(), prefix, shard.Prefix+"\xff")
 		page.Locks, page.More = first(slices.Concat(before, page.Locks), pageSize), page.More || i+len(page.Locks) > pageSize

@@ -23,15 +23,17 @@ function holders(l) {
   return h('div.inline', shown.map(o => [nodeChip(o.node), l.holding === 1 && muted(o.label), ownerFlags(o)]), l.holding > 3 && muted(`+${count(l.holding - 3)}`));
 }
 
+const SHARD_PREFIX = 'clatter.shard/';
+
 /**
  * Explains the number of names in use, which includes the locks of shards although the list leaves them out.
- * @param {{total?: number, rows?: object[], next?: string, hidden?: string}} data
+ * @param {{total?: number, rows?: object[], next?: string, hidden?: boolean}} data
  * @param {{prefix?: string, after?: string}} params
  * @returns {string|Array} the note of the list
  */
 function inUse({total, rows, next, hidden}, {prefix, after}) {
   if (!hidden) return `${count(total)} in use, by name`;
-  const link = text => h('a', {href: href('locks', {prefix: hidden})}, text), listed = rows?.length ?? 0;
+  const link = text => h('a', {href: href('locks', {prefix: SHARD_PREFIX})}, text), listed = rows?.length ?? 0;
   if (prefix || after || next || !(total > listed)) {
     return [`${count(total)} in use, including `, link('those of shards'), ', which are not listed'];
   }
