@@ -115,7 +115,9 @@ func (m *model) audit() {
 	all := map[workqueue.TaskID]workqueue.TaskInfo{}
 	for _, q := range m.queues {
 		if !q.volatile() {
-			maps.Copy(all, m.list(q.handles[0], workqueue.Filter{}))
+			listed := m.list(q.handles[0], workqueue.Filter{})
+			m.auditEnds(ctx, q, listed)
+			maps.Copy(all, listed)
 		}
 	}
 	for _, x := range m.tasks {
@@ -130,6 +132,7 @@ func (m *model) audit() {
 		}
 		m.logf("audit %s: %s %q %v", x.id, info.State, info.Err, info.Waiting)
 		m.auditState(x, info)
+		m.auditKeptPayload(x, info)
 		m.auditGroup(x, info.Members, all)
 		if info.State == "done" && !x.tick && x.queue.config.Retention == 0 && m.oneIn(8) {
 			var value int

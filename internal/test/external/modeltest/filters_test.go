@@ -2,6 +2,8 @@ package modeltest
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/workqueue"
@@ -10,7 +12,7 @@ import (
 // drawFilter returns a filter that is likely to select x.
 func drawFilter(d dice, x *task) (f workqueue.Filter) {
 	for range 1 + d.IntN(2) {
-		switch d.IntN(8) {
+		switch d.IntN(10) {
 		case 0, 1:
 			f.IDs = []workqueue.TaskID{x.id}
 		case 2:
@@ -27,6 +29,10 @@ func drawFilter(d dice, x *task) (f workqueue.Filter) {
 			f.Limit, f.Newest = 1+d.IntN(3), d.oneIn(2)
 		case 7:
 			f.States = []string{pick(d, "ready", "scheduled", "waiting", "running", "retry", "dead", "expired")}
+		case 8:
+			f.PayloadContains = strconv.Itoa(x.payload % 10)
+		case 9:
+			f.ErrContains = pick(d, "deadline", "e", cancelReason)
 		}
 	}
 	return f
@@ -38,6 +44,7 @@ func maySelect(f workqueue.Filter, x *task) bool {
 		(f.OrderKey == "" || f.OrderKey == x.order) &&
 		(f.Key == "" || slices.Contains([]string{x.order, x.fair, x.unique, x.debounce}, f.Key)) &&
 		(f.Group == "" || x.group != nil && x.group.id == f.Group) && (!f.Groups || x.final) &&
+		(x.tick || strings.Contains(strconv.Itoa(x.payload), f.PayloadContains)) &&
 		(x.tick || time.Since(x.submitted) > f.Older-clockError)
 }
 
@@ -46,8 +53,9 @@ func listSome(c *call) error {
 	listed := c.list(c.handle, f)
 	c.check(f.Limit == 0 || len(listed) <= f.Limit, "Filter.Limit", nil, f)
 	for _, x := range c.tasks {
-		_, ok := listed[x.id]
+		info, ok := listed[x.id]
 		c.check(!ok || maySelect(f, x), "a filter selects only what it names", x, f)
+		c.check(!ok || strings.Contains(info.Err, f.ErrContains), "Filter.ErrContains", x, f, info.Err)
 	}
 	return nil
 }
@@ -64,6 +72,8 @@ func (c *call) sweep(f workqueue.Filter, do func() (int, error), changed func(x 
 		if _, known := before[x.id]; known && changed(x, before[x.id], after[x.id]) {
 			c.logf("changed %s", x.id)
 			c.check(maySelect(f, x), "a filter selects only what it names", x, f)
+			errorIsFinal := before[x.id].State == "dead" && c.queue.config.Retention == 0
+			c.check(!errorIsFinal || strings.Contains(before[x.id].Err, f.ErrContains), "Filter.ErrContains", x, f)
 			n--
 		}
 	}
@@ -89,7 +99,7 @@ func runAllNow(c *call) error {
 
 func cancelAll(c *call) error {
 	f := c.sweepFilter()
-	complete := f.Limit == 0 && f.States == nil && f.Older == 0 && f.Key == ""
+	complete := f.Limit == 0 && f.States == nil && f.Older == 0 && f.Key == "" && f.ErrContains+f.PayloadContains == ""
 	_, err := c.sweep(f, func() (int, error) { return c.handle.CancelAll(c.ctx, f, cancelReason) }, func(x *task, before, after workqueue.TaskInfo) bool {
 		c.check(!complete || !maySelect(f, x) || !unfinished(after.State), "CancelAll cancels all that it selects", x, f)
 		if after.State != "cancelled" || after.Err != cancelReason || !x.cancelled.IsZero() {

@@ -147,6 +147,7 @@ func drawQueue(d dice, nodes int, volatile bool) queuePlan {
 		}
 	default:
 		c.MaxReady, c.Concurrency, c.ConcurrencyPerKey = pick(d, 0, 0, 10), pick(d, 0, 0, 0, 1, 3), d.IntN(3)
+		c.KeepPayloads = d.oneIn(2)
 		if d.oneIn(3) {
 			c.Rate = drawRate(d)
 		}

@@ -1,6 +1,7 @@
 package modeltest
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/clatter-go/clatter/workqueue"
@@ -40,7 +41,7 @@ func controlSchedule(c *call) error {
 	}
 	all, err := c.handle.Crons(c.ctx)
 	c.check(err != nil || len(all) == 1 && !all[0].Paused, "Crons lists the schedule", nil, all)
-	return err
+	return cmp.Or(err, c.checkRuns())
 }
 
 func (s *schedule) endPause() {
