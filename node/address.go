@@ -126,6 +126,7 @@ func (c *Config) advertised(ctx context.Context, conn net.PacketConn, derived *h
 	socket, socketErr := netip.ParseAddrPort(conn.LocalAddr().String())
 	host, port, _ := address.HostPort(c.Advertise) // empty, or checked before
 	port = cmp.Or(port, socket.Port())
+
 	switch {
 	case !hostaddr.Wildcard(host):
 		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -141,10 +142,16 @@ func (c *Config) advertised(ctx context.Context, conn net.PacketConn, derived *h
 		ip, err := membership.LANAddr()
 		return netip.AddrPortFrom(ip, port), err
 	}
+
 	choice, err := hostaddr.Derive(ctx, c.Listen, c.Join, c.Discover != nil, port)
 	if err != nil {
-		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("Listen %s is a wildcard, and %v: set Advertise to the address that peers dial", display.Quote(c.Listen), err)}
+		return netip.AddrPort{}, &ConfigError{
+			Field: "Advertise",
+			Reason: fmt.Sprintf("Listen %s is a wildcard, and %v: set Advertise to the address that peers dial",
+				display.Quote(c.Listen), err),
+		}
 	}
+
 	*derived = choice
 	addr := netip.AddrPortFrom(choice.Addr, port)
 	c.Logger.Info("Listen is a wildcard, so the advertised address was derived: set Advertise if peers must dial another one", "advertise", addr.String())

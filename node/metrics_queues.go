@@ -43,7 +43,12 @@ func byUrgency(all []QueueReport) []QueueReport {
 		return truth(q.Oldest > time.Minute || q.Paused || q.Overridden || q.PercentFull >= 100 || q.Dead+q.Retry+q.OverdueSchedules+q.LostTogether > 0)
 	}
 	return slices.SortedFunc(slices.Values(all), func(a, b QueueReport) int {
-		return cmp.Or(cmp.Compare(troubled(b), troubled(a)), cmp.Compare(truth(b.Failed > 0), truth(a.Failed > 0)), cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(
+			cmp.Compare(troubled(b), troubled(a)),
+			cmp.Compare(truth(b.Failed > 0), truth(a.Failed > 0)),
+			cmp.Compare(b.Ready, a.Ready),
+			cmp.Compare(a.Name, b.Name),
+		)
 	})
 }
 
@@ -55,6 +60,8 @@ func (s *State) queueCounters(t *exposition, counters *prom.QueueCounters) {
 	}
 	counters.Observe(s.Clock, all, !s.Stale && len(all) >= s.Queues.Total)
 	totals := tableOf(t, counters.Totals(), func(q prom.Queue) []string { return []string{q.Name} }, "queue")
-	totals.add("counter", "clatter_queue_succeeded_total", "Tasks of a durable queue that were ever done or discarded.", func(q prom.Queue) float64 { return float64(q.Succeeded) })
-	totals.add("counter", "clatter_queue_failed_total", "Tasks that were ever dead or cancelled.", func(q prom.Queue) float64 { return float64(q.Failed) })
+	totals.add("counter", "clatter_queue_succeeded_total", "Tasks of a durable queue that were ever done or discarded.",
+		func(q prom.Queue) float64 { return float64(q.Succeeded) })
+	totals.add("counter", "clatter_queue_failed_total", "Tasks that were ever dead or cancelled.",
+		func(q prom.Queue) float64 { return float64(q.Failed) })
 }

@@ -110,12 +110,14 @@ func (r *Role) mistake() string {
 	has := func(field, value, advice string) string {
 		return field + " has " + display.Quote(value) + ": " + advice
 	}
+
 	if len(r.Nodes) == 0 && r.Match == nil {
 		return "it selects no node: set Nodes or Match"
 	}
 	if !r.Vote && !r.Admin && !r.Backup && !r.Monitor && len(r.Read)+len(r.Write)+len(r.Manage)+len(r.Sites) == 0 {
 		return `it allows nothing: give prefixes in Read, Write or Manage, where "" is every name`
 	}
+
 	for _, name := range r.Nodes {
 		if n := strings.TrimSpace(name); n == "" || strings.ContainsAny(strings.TrimSuffix(n, "*"), "*, ") {
 			return has("Nodes", name, "give one name in each element, with * only at its end")
@@ -126,6 +128,7 @@ func (r *Role) mistake() string {
 			return has("Sites", site, "give the name of one site in each element")
 		}
 	}
+
 	for _, kind := range r.Kinds {
 		switch kind {
 		case KindCluster, KindKey, KindLock, KindElection, KindSemaphore, KindFence, KindCounter, KindLimiter,
@@ -134,6 +137,7 @@ func (r *Role) mistake() string {
 			return has("Kinds", string(kind), "use the Kind constants of package node")
 		}
 	}
+
 	for i, prefixes := range [...][]string{r.Read, r.Write, r.Manage} {
 		field := [...]string{"Read", "Write", "Manage"}[i]
 		for _, prefix := range prefixes {
@@ -145,6 +149,7 @@ func (r *Role) mistake() string {
 			}
 		}
 	}
+
 	return ""
 }
 

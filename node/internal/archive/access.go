@@ -39,7 +39,8 @@ func (a *Archiver) Ready(ctx context.Context) (waited bool, err error) {
 	if failure := a.access.failure.Load(); failure != nil {
 		cause = *failure
 	}
-	return true, outcome.StillWaiting(ctx, "ready", "this node cannot use the backup store, which a strict cluster needs, so correct that before you stop another node: "+cause)
+	return true, outcome.StillWaiting(ctx, "ready",
+		"this node cannot use the backup store, which a strict cluster needs, so correct that before you stop another node: "+cause)
 }
 
 // checkAccess tries the store until that succeeds or ctx ends.

@@ -50,6 +50,7 @@ func (h *hedge) run(ctx context.Context, stall time.Duration, attempt func(conte
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	stall = max(stall, time.Duration(h.usual.Load())*3/2)
 	results := make(chan error, maxAttempts)
 	start := func() *progress {
@@ -63,9 +64,11 @@ func (h *hedge) run(ctx context.Context, stall time.Duration, attempt func(conte
 		})
 		return p
 	}
+
 	latest := start()
 	timer := time.NewTimer(stall)
 	defer timer.Stop()
+
 	for started, running := 1, 1; ; {
 		select {
 		case err := <-results:

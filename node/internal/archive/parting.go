@@ -40,7 +40,8 @@ func (a *Archiver) BeginLeave(ctx context.Context) (stop func()) {
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			a.cfg.Logger.Warn("backups: this node leaves and cannot write to the store, so another voter is to lead and save the final backup", "err", display.Error(err))
+			a.cfg.Logger.Warn("backups: this node leaves and cannot write to the store, so another voter is to lead and save the final backup",
+				"err", display.Error(err))
 			a.cfg.Replica.StepDown()
 			stepDowns++
 			wait.SleepOr(ctx, poll, changed)
@@ -75,12 +76,14 @@ func (a *Archiver) saveParting(ctx context.Context) {
 		return
 	}
 	a.Close()
+
 	// The last voter may be saving a later state. The random part lets one of several replicas go first.
 	pause := (2*partingPoll + s.saveTime) * 3 / 2
 	pause += rand.N(pause)
 	if deadline, ok := ctx.Deadline(); ok {
 		pause = min(pause, time.Until(deadline)-2*s.saveTime)
 	}
+
 	var err error
 	for began := time.Now(); ; {
 		look, cancel := context.WithTimeout(ctx, forming.Heartbeat)
@@ -94,6 +97,7 @@ func (a *Archiver) saveParting(ctx context.Context) {
 			break
 		}
 	}
+
 	var b saved
 	if err == nil {
 		b, err = a.save(ctx, time.Now())
@@ -103,5 +107,6 @@ func (a *Archiver) saveParting(ctx context.Context) {
 		return
 	}
 	b.data.Close()
+
 	a.cfg.Logger.Info("backups: this node leaves, and has saved its state in case the last voter cannot", "backup", a.folder.path(b.name))
 }

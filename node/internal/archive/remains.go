@@ -32,12 +32,14 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Continuation, from
 	if err != nil || (r.State == nil && !fromStore) { // a group without a state restores one as a new cluster does
 		return r, err
 	}
+
 	if own, other := p.latest(r.Group.Cluster); other.generation > 0 && other.generation >= own.generation {
 		if r.State == nil { // it continues the other cluster, as a new one would
 			return r, nil
 		}
 		return r, fmt.Errorf("%w (%s)", errConflict, a.folder.path(other.String()))
 	}
+
 	if fromStore {
 		m, f, err := a.loadNewest(ctx, p.catalog, p.claim)
 		if err != nil {
@@ -52,10 +54,12 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Continuation, from
 	if r.State == nil {
 		return r, nil
 	}
+
 	if p.claim.Incarnation > r.Incarnation {
 		r.Incarnation, r.Base = p.claim.Incarnation, p.claim.Base
 	}
 	r.Lineage.Origin, r.Lineage.Age = cmp.Or(p.claim.Origin, r.Lineage.Origin, r.Group.Cluster), max(r.Lineage.Age, p.claim.Age)
+
 	next := claim{Incarnation: max(r.Incarnation+1, machine.IncarnationAt(time.Now().UnixNano())), Backup: p.claim.Backup}
 	r.Lineage, err = a.takeOver(ctx, p, r.Group, r.Lineage, next)
 	return r, err

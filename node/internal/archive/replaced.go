@@ -31,9 +31,11 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 	for _, f := range old {
 		expires[f.name] = true
 	}
+
 	maps.DeleteFunc(a.revisions, func(name string, _ command.Rev) bool {
 		return !slices.ContainsFunc(backups, func(f file) bool { return f.name == name })
 	})
+
 	spared, ownersNewest := map[string]bool{}, backups[0]
 	for i, restores := 1, 0; i < len(backups) && restores < maxReplaced; i++ {
 		f, next := backups[i], backups[i-1]
@@ -44,6 +46,7 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 		if backups[0].taken.Sub(f.taken) >= keepReplaced || (!expires[f.name] && !expires[ownersNewest.name]) {
 			continue
 		}
+
 		before, errBefore := a.revisionOf(ctx, f)
 		after, errAfter := a.revisionOf(ctx, next)
 		switch err := errors.Join(errBefore, errAfter); {
@@ -58,6 +61,7 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 		}
 		spared[f.name], spared[ownersNewest.name] = true, true
 	}
+
 	return spared
 }
 

@@ -143,6 +143,7 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	if a.cfg.Store == nil {
 		return nil
 	}
+
 	sealed, complete := a.cfg.Replica.Seal()
 	p := a.cfg.Replica.Position()
 	if p.Unseeded {
@@ -152,6 +153,7 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 		a.saveParting(ctx)
 		return nil
 	}
+
 	a.Close()
 	beating, stop := context.WithCancel(ctx)
 	var beats sync.WaitGroup
@@ -164,6 +166,7 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	}
 	stop()
 	beats.Wait()
+
 	if err == nil && complete {
 		_ = a.renewClaim(ctx, true) // without it, the successor only waits longer
 	}
@@ -173,6 +176,7 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 			err = nil
 		}
 	}
+
 	if err != nil {
 		a.cfg.Logger.Error("backups: the final backup failed", "newest_backup", a.known().newest.name, "err", display.Error(err))
 		return err

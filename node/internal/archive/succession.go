@@ -72,13 +72,16 @@ func (a *Archiver) watchPredecessor(ctx context.Context, o owner, p *predecessor
 	if p.claim.Stopped {
 		return nil
 	}
+
 	const advice = "check Join and the network if this node should be part of it; otherwise give each cluster its own Cluster name or store"
 	e := &p.evidence
 	e.Held, e.Lease, e.Strict = true, p.claim.Lease, p.claim.Strict
 	members := a.cfg.Replica.Ask(ctx, p.claim.Members)
+
 	a.update(func(s *state) {
 		if s.predecessor.see(o, p.claim) {
-			e.Running = fmt.Sprintf("a running cluster with the leader %s writes its backups to %s: %s", display.Quote(p.claim.Leader), a.folder.path(""), advice)
+			e.Running = fmt.Sprintf("a running cluster with the leader %s writes its backups to %s: %s",
+				display.Quote(p.claim.Leader), a.folder.path(""), advice)
 		}
 		for _, m := range members {
 			if m.Group != e.Group || !m.HasState {
@@ -144,11 +147,13 @@ func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.G
 	if err != nil {
 		return l, err
 	}
+
 	l.Generation, l.Claimed = generation, true
 	own := owner{generation: l.Generation, cluster: g.Cluster}
 	if err := a.writeClaim(ctx, own, c.describing(g, l)); err != nil {
 		return l, err
 	}
+
 	after, err := a.folder.list(ctx)
 	if err != nil {
 		return l, err
@@ -157,12 +162,14 @@ func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.G
 		return l, errors.Join(fmt.Errorf("the backup store does not list %s, which was just written, so it may hide backups too: check its address, and any proxy in front of it",
 			a.folder.path(own.claimName())), a.folder.delete(ctx, own.claimName()))
 	}
+
 	switch stored, err := a.readClaim(ctx, own); {
 	case err != nil:
 		return l, err
 	case stored.group(own) != g:
 		return l, errRace
 	}
+
 	if _, other := after.latest(g.Cluster); other.generation >= own.generation || after.generation() > own.generation ||
 		after.claimedSince(before.catalog, own) || after.newest().name != before.newest().name {
 		return l, errors.Join(errRace, a.folder.delete(ctx, own.claimName()))
@@ -170,6 +177,7 @@ func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.G
 	if err := a.stillSilent(ctx, before); err != nil {
 		return l, errors.Join(err, a.folder.delete(ctx, own.claimName()))
 	}
+
 	a.update(func(s *state) { s.owner, s.reserved = own, c.Incarnation })
 	return l, nil
 }

@@ -39,6 +39,7 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 	if b.data == nil {
 		return nil
 	}
+
 	used := b.data.Size()
 	defer func() {
 		b.data.Close()
@@ -46,9 +47,11 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 			runtime.GC()
 		}
 	}()
+
 	if before.verified.name != "" && time.Since(before.verifiedAt) < verifyEvery {
 		return nil
 	}
+
 	memory, err := a.check(ctx, b.data)
 	used = max(used, memory)
 	switch {
@@ -60,6 +63,7 @@ func (a *Archiver) verify(ctx context.Context, b saved) error {
 	case errors.Is(err, spool.ErrUnreadable):
 		return fmt.Errorf("the backup %s was saved, but not verified: %w", a.folder.path(b.name), err)
 	}
+
 	a.update(func(s *state) { s.undecodable = b.file })
 	if last := before.undecodable.name; last != "" && last != b.name {
 		if err := a.folder.delete(ctx, last); err != nil {

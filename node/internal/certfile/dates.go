@@ -35,9 +35,11 @@ func Watch(files *conffile.Files, name string, log *slog.Logger, current func() 
 	if len(chain) == 0 { // the handshake refuses it with a better error
 		return func() {}
 	}
+
 	report, untrack := files.TrackValidity(name)
 	var logged string
 	var loggedAt time.Time
+
 	check := func() {
 		if next := current(); next != config {
 			config, chain = next, chainOf(next)
@@ -57,6 +59,7 @@ func Watch(files *conffile.Files, name string, log *slog.Logger, current func() 
 		logged, loggedAt = v.Problem, time.Now()
 	}
 	check()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -64,6 +67,7 @@ func Watch(files *conffile.Files, name string, log *slog.Logger, current func() 
 			check()
 		}
 	})
+
 	return func() {
 		cancel()
 		wg.Wait()
@@ -93,11 +97,13 @@ func chainOf(c *tls.Config) []*x509.Certificate {
 		}
 		return nil
 	}
+
 	leaf := presented[0]
 	opts := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	if opts.Roots == nil {
 		opts.Roots = x509.NewCertPool()
 	}
+
 	var direct [][]*x509.Certificate
 	for _, cert := range presented[1:] {
 		opts.Intermediates.AddCert(cert)
@@ -105,6 +111,7 @@ func chainOf(c *tls.Config) []*x509.Certificate {
 			direct = append(direct, []*x509.Certificate{leaf, cert})
 		}
 	}
+
 	chains, err := leaf.Verify(opts)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired && !slices.Contains(presented, invalid.Cert) {
 		return []*x509.Certificate{leaf, invalid.Cert}
@@ -115,6 +122,7 @@ func chainOf(c *tls.Config) []*x509.Certificate {
 	if len(chains) == 0 {
 		return presented[:1]
 	}
+
 	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int {
 		return byExpiry(slices.MinFunc(a, byExpiry), slices.MinFunc(b, byExpiry))
 	})

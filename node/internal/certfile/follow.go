@@ -57,14 +57,17 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 	if !hasFixedCertificates(base) {
 		return func() {}
 	}
+
 	found, _ := origins.Load(weak.Make(base.Certificates[0].Leaf))
 	from, ok := found.(origin) // a copy, because several nodes may start with one configuration
 	first := &tls.Config{Certificates: base.Certificates, RootCAs: base.RootCAs}
 	if !ok || len(base.Certificates) > 1 {
 		return Watch(files, name, wire.Logger, func() *tls.Config { return first })
 	}
+
 	from.file.Initial = first
 	ownRoots := !from.roots.Equal(base.RootCAs)
+
 	// A node need not trust its own issuer. If it does at first, all later files must.
 	leaf := base.Certificates[0].Leaf
 	trusted := verify(base, time.Now()) == nil || verify(base, leaf.NotAfter) == nil
@@ -83,6 +86,7 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 		}
 		return nil
 	}
+
 	current, stop := Reload(&from.file, files, name, wire.Logger, prepare)
 	wire.TLS = base.Clone()
 	wire.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil }
@@ -91,7 +95,10 @@ func Follow(wire *transport.Config, files *conffile.Files, name string) (stop fu
 
 // Reload follows the files of a certificate, and its dates as [Watch] does, until stop is called. current
 // returns the last good version, beginning with file.Initial. prepare completes or refuses each later one.
-func Reload(file *conffile.File[*tls.Config], files *conffile.Files, name string, log *slog.Logger, prepare func(*tls.Config) error) (current func() *tls.Config, stop func()) {
+func Reload(
+	file *conffile.File[*tls.Config], files *conffile.Files, name string, log *slog.Logger,
+	prepare func(*tls.Config) error,
+) (current func() *tls.Config, stop func()) {
 	var good atomic.Pointer[tls.Config]
 	good.Store(file.Initial)
 	apply := func(next *tls.Config) error {

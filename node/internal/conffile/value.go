@@ -192,6 +192,7 @@ func (v Value) Pairs(read func(name string, key, value Value) error) error {
 	if !v.IsMapping() {
 		return v.Errorf(`expected "key: value" entries: indent them without a dash, and put a space after each colon`)
 	}
+
 	lines := map[string]int{}
 	var merged []Value
 	for pair := range slices.Chunk(v.node.Content, 2) {
@@ -200,6 +201,7 @@ func (v Value) Pairs(read func(name string, key, value Value) error) error {
 			merged = append(merged, value)
 			continue
 		}
+
 		name, err := key.Text()
 		if err != nil {
 			return err
@@ -212,6 +214,7 @@ func (v Value) Pairs(read func(name string, key, value Value) error) error {
 			return err
 		}
 	}
+
 	inherit := func(name string, key, value Value) error {
 		if _, overridden := lines[name]; overridden {
 			return nil
@@ -219,6 +222,7 @@ func (v Value) Pairs(read func(name string, key, value Value) error) error {
 		lines[name] = key.Line()
 		return read(name, key, value)
 	}
+
 	switch len(merged) {
 	case 0:
 		return nil

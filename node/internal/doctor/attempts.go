@@ -44,6 +44,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 			a.hungWorkers, a.hungOn = a.hungWorkers+n, append(a.hungOn, display.Name(v.name))
 			all[queue] = a
 		}
+
 		for _, own := range v.Attempts {
 			a := all[own.Queue]
 			if own.Failing >= longStreak {
@@ -61,9 +62,11 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 			all[own.Queue] = a
 		}
 	}
+
 	if e.State == nil || e.State.Stale {
 		return all
 	}
+
 	for _, q := range e.State.Queues.First {
 		a := all[q.Name]
 		a.subject, a.retrying, a.idle = q.Name, q.Retry, q.Ready+q.Scheduled+q.Running+q.Retry == 0
@@ -132,7 +135,9 @@ func (e *examination) checkFailing(queue string, a attempts) {
 		if a.retrying >= manyRetries || len(a.failing) > 0 {
 			severity = Warning
 		}
-		e.reportOn(a.subject, severity, "failing_tasks", "Read the errors with "+Command("tasks list --state retry", queue)+", and fix the cause. The tasks are retried by themselves.",
+		e.reportOn(a.subject, severity, "failing_tasks",
+			"Read the errors with "+Command("tasks list --state retry", queue)+
+				", and fix the cause. The tasks are retried by themselves.",
 			"Queue %s has %s waiting for a retry after a failed attempt.", display.Quote(queue), display.Count(a.retrying, "task"))
 	case len(a.failing) > 0 && !a.idle:
 		e.reportOn(a.subject, Warning, "failing_tasks", "Read the errors in the log there, and fix the cause. The tasks are retried by themselves.",
@@ -142,7 +147,8 @@ func (e *examination) checkFailing(queue string, a attempts) {
 
 func (e *examination) checkRunning(queue string, a attempts) {
 	if len(a.blocking) > 0 {
-		e.reportOn(a.subject, Warning, "queue_blocked", "The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
+		e.reportOn(a.subject, Warning, "queue_blocked",
+			"The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
 			"Queue %s has a hung handler on %s. It keeps other tasks from starting, because Workers.N, Concurrency or the size of its pool is 1, or its pool is strict.",
 			display.Quote(queue), strings.Join(a.blocking[:min(len(a.blocking), maxRepeats)], ", "))
 		return

@@ -89,7 +89,8 @@ func (e *examination) conflict() string {
 // conflictAdvice is for the text that conflict returns.
 func (e *examination) conflictAdvice(why string) string {
 	if strings.HasSuffix(why, archive.RiskOutdated) {
-		return "Keep all files and directories. Stop the programs that write, run " + e.saveBackup() + ", and compare that file with the newest backup in the store. " +
+		return "Keep all files and directories. Stop the programs that write, run " + e.saveBackup() +
+			", and compare that file with the newest backup in the store. " +
 			"If the store has the newer state, stop all nodes, move their directories aside, and let them join the later cluster or, if that is gone for good, " +
 			"start them once without Backups.RestoreManually. Only if the state in the store is unwanted, as after a trial or a recovery from a file, " +
 			"stop the other cluster and move its generations out of the folder."
@@ -133,21 +134,26 @@ func (e *examination) checkBackups() {
 	if len(views) == 0 || e.restorer() != nil { // see checkQuorum
 		return
 	}
+
 	for _, v := range views {
 		if v.Backups.Undecodable != "" {
 			e.report(Error, "backup_undecodable", "Keep the nodes running and keep all backups. This is a bug in clatter: report it with that node's log.",
 				"%s cannot decode the backup %s, which it has written, so a new cluster could not restore it.", v.name, display.Quote(v.Backups.Undecodable))
 		} else if v.Backups.Err != "" {
-			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.", "%s cannot use the backup store: %s.", v.name, sensitive(v.Backups.Err))
+			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.",
+				"%s cannot use the backup store: %s.", v.name, sensitive(v.Backups.Err))
 		}
 		if v.Backups.StandsIn {
-			e.report(Warning, "backup_overdue", "Check the leader's log and its access to the store. Until that is fixed, move the leadership to a node that can use the store.",
+			e.report(Warning, "backup_overdue",
+				"Check the leader's log and its access to the store. Until that is fixed, move the leadership to a node that can use the store.",
 				"The leader's backups are overdue, so %s saves them.", v.name)
 		}
 	}
+
 	if why := e.conflict(); why != "" {
 		e.report(Warning, "backup_conflict", e.conflictAdvice(why), "Two clusters have used the backup store: %s.", sensitive(why))
 	}
+
 	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
 	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld
 		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run "+e.saveBackup()+" before you stop the cluster.",
@@ -157,8 +163,12 @@ func (e *examination) checkBackups() {
 		e.report(Warning, "backup_slow", "Raise LeaveTimeout (--leave-timeout) to three times that, and the platform's grace period with it.",
 			"A backup takes %s, so %s may not finish the final one when all nodes stop.", display.Duration(views[i].Backups.Duration), views[i].name)
 	}
+
 	without := e.Names(func(m Member) bool {
-		return (m.Votes() || m.Role == RoleStandby) && slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.name == m.Name && v.err == nil && v.Err == "" && v.Backups == nil })
+		return (m.Votes() || m.Role == RoleStandby) &&
+			slices.ContainsFunc(e.views, func(v *nodeView) bool {
+				return v.name == m.Name && v.err == nil && v.Err == "" && v.Backups == nil
+			})
 	})
 	if len(without) > 0 {
 		e.report(Warning, "backup_settings", "Give every node that can vote the same backup settings.",
@@ -174,6 +184,7 @@ func (e *examination) checkRestoreSetting() {
 	})
 	if len(automatic) > 0 && e.NoQuorum == nil {
 		e.report(Note, "restore_automatic", "Set Backups.RestoreManually (--backup-restore-manually) on every node that can vote.",
-			"%s set to restore the backup store into empty data directories. After a start with missing mounts, the old directories would return as a second cluster.", namesAre(automatic))
+			"%s set to restore the backup store into empty data directories. After a start with missing mounts, the old directories would return as a second cluster.",
+			namesAre(automatic))
 	}
 }

@@ -22,7 +22,8 @@ func (e *examination) checkCertificates() {
 		}
 	}
 	for _, cause := range slices.Sorted(maps.Keys(invalid))[:min(len(invalid), maxRepeats)] {
-		e.report(Error, "certificate_invalid", "Check the clock, and renew the certificate before any restart, because only open connections still work. "+renew,
+		e.report(Error, "certificate_invalid",
+			"Check the clock, and renew the certificate before any restart, because only open connections still work. "+renew,
 			"%s running with a %s.", namesAre(invalid[cause]), cause)
 	}
 	for _, cause := range slices.Sorted(maps.Keys(expiring))[:min(len(expiring), maxRepeats)] {

@@ -25,7 +25,8 @@ func (e *examination) checkDisks() {
 			advice = e.hungVoterAdvice(v.name)
 		}
 		e.report(Warning, "slow_disk", advice,
-			"The disk of %s takes %s for an fsync. Writes and lease renewals wait for the disks of the leader and of a majority.", v.name, display.Duration(v.Raft.Fsync))
+			"The disk of %s takes %s for an fsync. Writes and lease renewals wait for the disks of the leader and of a majority.",
+			v.name, display.Duration(v.Raft.Fsync))
 	}
 }
 

@@ -96,10 +96,12 @@ func (d *Doctor) read(ctx context.Context, e *examination, subjects []subject) {
 		if errors.Is(err, consensus.ErrDenied) {
 			denied = append(denied, subjects[i].name)
 		} else if err != nil {
-			e.report(Note, "unchecked", "Allow more time, as with 'clatter doctor --timeout 5m'.", "Not all %s were checked: %s.", subjects[i].name, sensitive(err.Error()))
+			e.report(Note, "unchecked", "Allow more time, as with 'clatter doctor --timeout 5m'.",
+				"Not all %s were checked: %s.", subjects[i].name, sensitive(err.Error()))
 		}
 	}
 	if len(denied) > 0 {
-		e.report(Note, "unchecked", "Use a certificate whose role may read them.", "For lack of permission, these were not fully checked: %s.", someNames(denied))
+		e.report(Note, "unchecked", "Use a certificate whose role may read them.",
+			"For lack of permission, these were not fully checked: %s.", someNames(denied))
 	}
 }

@@ -92,6 +92,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkBackups()
 	e.checkRestoreSetting()
 	e.checkAttempts()
+
 	if e.State != nil { // even a stale one, because a lack of memory may be why there is no quorum
 		e.checkMemory()
 	}
@@ -109,13 +110,16 @@ func (e *examination) diagnose() []Finding {
 		e.checkServices()
 		e.checkSites()
 	}
+
 	slices.SortStableFunc(e.findings, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
 	})
+
 	total, seen := map[string]int{}, map[string]int{}
 	for _, f := range e.findings {
 		total[f.Check]++
 	}
+
 	shown := []Finding{}
 	for _, f := range e.findings {
 		seen[f.Check]++

@@ -34,7 +34,9 @@ func (e *examination) checkGroups() {
 		if idle > longIdle {
 			level = Warning
 		}
-		e.reportOn(g.Queue, level, "group_idle", "Check whether a program still adds to it. If not, "+Command("groups close", g.Queue, g.ID)+" runs its final task, and "+Command("tasks cancel", g.Queue, g.ID)+" drops it.",
+		e.reportOn(g.Queue, level, "group_idle",
+			"Check whether a program still adds to it. If not, "+Command("groups close", g.Queue, g.ID)+
+				" runs its final task, and "+Command("tasks cancel", g.Queue, g.ID)+" drops it.",
 			"Group %s of queue %s is not closed, and has had no unfinished member for %s (%s).", g.ID, display.Quote(g.Queue), display.Duration(idle), m)
 	}
 }

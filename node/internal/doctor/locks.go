@@ -59,7 +59,8 @@ func (e *examination) checkLocks() {
 			action += " If so, " + Command("locks revoke", l.Name) + " takes the lock from it."
 		}
 		e.reportOn(subject, Warning, "lock_wait", action,
-			"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, name, display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
+			"%s has held %s for %s, and has %s, the first for %s.",
+			l.Holders[0].Node, name, display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
 		e.findings[len(e.findings)-1].Kind = kind
 	}
 }

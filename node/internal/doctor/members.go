@@ -17,10 +17,13 @@ func (e *examination) checkMembers() {
 		e.report(Note, "member_failed", "Restart what should be running. A node that stops with Leave is not listed; a failed one is forgotten after 24 hours.",
 			"%s listed as failed. %s", namesAre(failed), effect)
 	}
+
 	if volatile := e.Names(func(m Member) bool { return m.Votes() && m.Note.NoDir }); len(volatile) > 0 && len(e.backupViews()) == 0 {
-		e.report(Warning, "no_data_directory", "Give the voters a data directory (Dir, or --dir) or a backup store (Backups, or --backup-dir), unless the data is disposable.",
+		e.report(Warning, "no_data_directory",
+			"Give the voters a data directory (Dir, or --dir) or a backup store (Backups, or --backup-dir), unless the data is disposable.",
 			"%s voting without a data directory. If a majority of the voters restarts at once, all data is lost.", namesAre(volatile))
 	}
+
 	voters, byZone, zones := 0, map[string]int{}, map[string]bool{}
 	for _, m := range e.Members {
 		if m.Votes() {
@@ -50,7 +53,8 @@ func (e *examination) checkStrangers() {
 		slices.Sort(strangers)
 		e.report(Error, "second_cluster",
 			"Check Join and Cluster. A cluster without data directories usually gives way by itself; its log says where it has saved its state. "+
-				"If a node stays without a leader, run "+Command("backup save --stale", "old.backup")+" with its address, restore that file into the other cluster if you want it, and restart the node. "+
+				"If a node stays without a leader, run "+Command("backup save --stale", "old.backup")+
+				" with its address, restore that file into the other cluster if you want it, and restart the node. "+
 				"If both keep running, save a backup of each, and stop the nodes of the one that you do not want, keeping their directories. "+
 				"This finding clears 5 minutes after they have stopped.",
 			"A second cluster with the same name and secret, which grants the same locks, was seen in the last 5 minutes: %s (by %s).",
@@ -80,7 +84,9 @@ func (e *examination) checkVersions() {
 		} else if newest != version.Newest { // the command asks for its own build level
 			action = step + "install the clatter program of the nodes' build, which can finalize the upgrade."
 		}
-		e.report(Note, "upgrade", action, "All nodes support cluster version %d, but the cluster is at version %d.%s", newest, current, e.finalizeDelays(newest))
+		e.report(Note, "upgrade", action,
+			"All nodes support cluster version %d, but the cluster is at version %d.%s",
+			newest, current, e.finalizeDelays(newest))
 	}
 }
 

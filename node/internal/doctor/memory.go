@@ -56,6 +56,7 @@ func (e *examination) checkMemorySetting() {
 // smallest one, because memory_bytes must fit them all.
 func (e *examination) checkMemory() {
 	state, limit := e.memoryUsage()
+
 	var smallest, worst *nodeView
 	var problem sizing.Problem
 	var unknown []string
@@ -73,10 +74,12 @@ func (e *examination) checkMemory() {
 			worst, problem = v, p
 		}
 	}
+
 	var caveat string
 	if len(unknown) > 0 {
 		caveat = " The memory of " + strings.Join(unknown, ", ") + " is unknown."
 	}
+
 	switch {
 	case problem.AtRisk():
 		if problem == sizing.LooseGoLimit { // it concerns only that process

@@ -15,26 +15,35 @@ func (e *examination) checkNodes() {
 		switch {
 		case e.refused[v.name] != "": // see checkRefusals
 		case v.unsupported():
-			e.report(Note, "old_build", "Read its /report and /readyz instead.", "%s runs build level 1, which does not report its disk, clock or readiness to this command.", v.name)
+			e.report(Note, "old_build", "Read its /report and /readyz instead.",
+				"%s runs build level 1, which does not report its disk, clock or readiness to this command.", v.name)
 		case v.denied() != nil:
-			e.report(Warning, "denied", "Use a certificate whose role has Monitor, and check that all nodes have the same policy.", "%s does not answer this command: %s.", v.name, v.denied())
+			e.report(Warning, "denied",
+				"Use a certificate whose role has Monitor, and check that all nodes have the same policy.",
+				"%s does not answer this command: %s.", v.name, v.denied())
 		case v.err != nil:
 			e.report(Warning, "unreachable", e.unreachableAdvice(v.name),
 				"%s is listed as alive, but does not answer this command.", v.name)
 		case v.Err != "":
 			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, sensitive(v.Err))
 		case v.Raft.DiskFull:
-			e.report(Error, "disk_full", "Free space there, or raise the quota. Leave the files in its data directory alone. The node continues by itself, and nothing is lost.",
+			e.report(Error, "disk_full",
+				"Free space there, or raise the quota. Leave the files in its data directory alone. The node continues by itself, and nothing is lost.",
 				"The disk of %s is full, so its writes wait%s.", v.name, strings.TrimSuffix(": "+v.Raft.StorageBlocked, ": "))
 		case v.Raft.StorageBlocked != "":
-			e.report(Error, "storage_blocked", "Fix that cause, for example by raising the limit of open files or memory. The node continues by itself, and nothing is lost.",
+			e.report(Error, "storage_blocked",
+				"Fix that cause, for example by raising the limit of open files or memory. The node continues by itself, and nothing is lost.",
 				"A file operation of %s fails and is being retried: %s.", v.name, v.Raft.StorageBlocked)
 		case v.NotReady != "" && e.NoQuorum == nil:
-			e.report(Warning, "not_ready", "Do not stop another node until it is ready. Its log has more.", "%s is not ready: %s.", v.name, WaitReason(v.NotReady))
+			e.report(Warning, "not_ready", "Do not stop another node until it is ready. Its log has more.",
+				"%s is not ready: %s.", v.name, WaitReason(v.NotReady))
 		}
+
 		if v.AddressLost != "" {
-			e.report(Error, "address_lost", "Check its network. If the address has changed permanently, restart it, after updating its Listen and Advertise if they name the old address.",
-				"The machine of %s no longer has the address that the node advertises, or reaches the cluster from a new one, so other nodes cannot dial it.", v.name)
+			e.report(Error, "address_lost",
+				"Check its network. If the address has changed permanently, restart it, after updating its Listen and Advertise if they name the old address.",
+				"The machine of %s no longer has the address that the node advertises, or reaches the cluster from a new one, so other nodes cannot dial it.",
+				v.name)
 		}
 		if v.DirLost != "" {
 			e.report(Error, "directory_lost", "Run "+e.saveBackup()+" now. Then restart the affected nodes one at a time, each when the previous one is ready.",
@@ -86,22 +95,29 @@ func (e *examination) checkAgreement() {
 	if len(views) == 0 {
 		return
 	}
+
 	if i := slices.IndexFunc(views, func(v *nodeView) bool { return v.Pace != views[0].Pace }); i >= 0 {
-		e.report(Warning, "pace", "Give all nodes the same Pace.", "%s runs at pace %s, and %s at %s.", views[0].name, views[0].Pace, views[i].name, views[i].Pace)
+		e.report(Warning, "pace", "Give all nodes the same Pace.",
+			"%s runs at pace %s, and %s at %s.", views[0].name, views[0].Pace, views[i].name, views[i].Pace)
 	}
+
 	always := slices.IndexFunc(views, func(v *nodeView) bool { return v.TCP == node.TCPAlways.String() })
 	if off := slices.IndexFunc(views, func(v *nodeView) bool { return v.TCP == "" || v.TCP == node.TCPOff.String() }); always >= 0 && off >= 0 {
-		e.report(Warning, "tcp", "Set TCP to accept or always on all nodes.", "%s reaches its peers over TCP, which %s does not accept.", views[always].name, views[off].name)
+		e.report(Warning, "tcp", "Set TCP to accept or always on all nodes.",
+			"%s reaches its peers over TCP, which %s does not accept.", views[always].name, views[off].name)
 	}
+
 	atIndex := map[uint64]*nodeView{}
 	for _, v := range views {
 		if other := atIndex[v.Raft.Applied]; other != nil && other.Raft.Hash != v.Raft.Hash {
-			e.report(Error, "diverged", "Save a backup, keep the data directories of all voters, and report this as a bug. If all other replicas agree with one of the two, stop the other.",
+			e.report(Error, "diverged",
+				"Save a backup, keep the data directories of all voters, and report this as a bug. If all other replicas agree with one of the two, stop the other.",
 				"%s and %s have different states at log index %d.", other.name, v.name, v.Raft.Applied)
 		} else if v.Raft.Applied > 0 && v.Err == "" {
 			atIndex[v.Raft.Applied] = v
 		}
 	}
+
 	offset := func(v *nodeView) time.Duration { return v.Time.Sub(v.received) }
 	slices.SortStableFunc(views, func(a, b *nodeView) int { return cmp.Compare(offset(a), offset(b)) })
 	if slow, fast := views[0], views[len(views)-1]; offset(fast)-offset(slow) > maxClockSkew {

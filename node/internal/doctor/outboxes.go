@@ -30,7 +30,8 @@ func (e *examination) checkOutboxes() {
 			if s.Waiting > 0 {
 				severity = Warning
 			}
-			e.report(severity, "outbox_unattended", "Start a program that opens it and calls Outbox.Run. If the table is retired, this finding ends after a week.",
+			e.report(severity, "outbox_unattended",
+				"Start a program that opens it and calls Outbox.Run. If the table is retired, this finding ends after a week.",
 				"No node has reported on a table of outbox %s for %s. It had %s then.", name, display.Duration(silent), rows)
 		case s.Unreadable:
 			e.report(Warning, "outbox_unreadable", "Check that database, and the connection to it. Relaying continues by itself.",
@@ -39,13 +40,16 @@ func (e *examination) checkOutboxes() {
 			e.report(Warning, "outbox_backlog", "Fix that cause, and relaying continues by itself.",
 				"Outbox %s has %s, the oldest for %s: %s.", name, rows, display.Duration(waited), sensitive(display.Text(s.Err)))
 		case late:
-			e.report(Warning, "outbox_backlog", "Check that some node calls Outbox.Run.", "Outbox %s has %s, the oldest for %s.", name, rows, display.Duration(waited))
+			e.report(Warning, "outbox_backlog", "Check that some node calls Outbox.Run.",
+				"Outbox %s has %s, the oldest for %s.", name, rows, display.Duration(waited))
 		}
+
 		if s.Parked > 0 {
 			if !sqltext.IsTableName(s.Table) { // an operator will paste it
 				s.Table = "TABLE"
 			}
-			action := fmt.Sprintf("Read the errors with 'SELECT id, queue, error FROM %s WHERE batch = -1', fix the cause, and retry with 'UPDATE %[1]s SET batch = 0 WHERE batch = -1'.", s.Table)
+			action := fmt.Sprintf("Read the errors with 'SELECT id, queue, error FROM %s WHERE batch = -1', fix the cause, and retry with 'UPDATE %[1]s SET batch = 0 WHERE batch = -1'.",
+				s.Table)
 			e.report(Warning, "outbox_parked", action, "Outbox %s has %s that could not be submitted.", name, display.Count(int(s.Parked), "parked row"))
 		}
 	}

@@ -35,7 +35,8 @@ func (e *examination) checkPolicies() {
 		e.report(Warning, "policy_differs",
 			"Before you restart another node, check that all are ready and that the new policy lets every voter vote; if not, go back to the old one. "+
 				"Then give all nodes the same one. A policy file needs no restart, and 'clatter policy check --help' says how to print its digest.",
-			"The nodes have %d different policies, so a permission depends on which node is asked: %s.", len(groups), strings.Join(groups[:min(len(groups), maxRepeats)], "; "))
+			"The nodes have %d different policies, so a permission depends on which node is asked: %s.",
+			len(groups), strings.Join(groups[:min(len(groups), maxRepeats)], "; "))
 	}
 	if len(nodes) > 0 && len(custom) > 0 {
 		e.report(Note, "policy_function", "Check that the function allows the same as the policy of the other nodes.",
@@ -52,7 +53,8 @@ func (e *examination) checkMissingPolicies(without, with []string) {
 	}
 	if others := slices.DeleteFunc(without, func(name string) bool { return slices.Contains(replicas, name) }); len(others) > 0 {
 		e.report(Warning, "policy_missing", action,
-			"%s running without the policy of %s. Where voters have a policy, such a node is no gateway and shares tasks only with voters.", namesAre(others), someNames(with))
+			"%s running without the policy of %s. Where voters have a policy, such a node is no gateway and shares tasks only with voters.",
+			namesAre(others), someNames(with))
 	}
 }
 
@@ -67,7 +69,8 @@ func (e *examination) checkFiles() {
 	}
 	causes := slices.Sorted(maps.Keys(nodes))
 	for _, cause := range causes[:min(len(causes), maxRepeats)] {
-		e.report(Warning, "reload_failed", "Correct the cause; the node reads the file again by itself. Do not restart it before that: a node does not start with a bad file.",
+		e.report(Warning, "reload_failed",
+			"Correct the cause; the node reads the file again by itself. Do not restart it before that: a node does not start with a bad file.",
 			"%s running with a %s", namesAre(nodes[cause]), cause)
 	}
 }

@@ -62,11 +62,15 @@ func (e *examination) checkQueues() {
 func (e *examination) checkQueueLimits(q node.QueueReport) {
 	name := display.Quote(q.Name)
 	if q.PercentFull > limitPercent {
-		e.reportOn(q.Name, Warning, "queue_full", Command("tasks list", q.Name)+" lists its tasks; delayed tasks count too. Add workers, or raise MaxReady in the program.",
+		e.reportOn(q.Name, Warning, "queue_full",
+			Command("tasks list", q.Name)+
+				" lists its tasks; delayed tasks count too. Add workers, or raise MaxReady in the program.",
 			"Queue %s is at %d%% of its MaxReady. Submits are refused at 100%%.", name, q.PercentFull)
 	}
 	if q.Overridden {
-		e.reportOn(q.Name, Note, "queue_overridden", Command("queues show", q.Name)+" has the values. Run "+Command("queues reset", q.Name)+" when the program's should apply again.",
+		e.reportOn(q.Name, Note, "queue_overridden",
+			Command("queues show", q.Name)+" has the values. Run "+Command("queues reset", q.Name)+
+				" when the program's should apply again.",
 			"Queue %s has limits that were set at run time. A deploy does not change them.", name)
 	}
 }
@@ -80,14 +84,17 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 				ids = append(ids, t.ID)
 			}
 		}
-		which, action := "", "Start a worker whose payload type fits, or cancel the tasks and submit them again. "+Command("tasks list --state ready", q.Name)+" lists the waiting tasks."
+		which, action := "", "Start a worker whose payload type fits, or cancel the tasks and submit them again. "+
+			Command("tasks list --state ready", q.Name)+" lists the waiting tasks."
 		if len(ids) > 0 {
 			which = ", such as " + strings.Join(ids, ", ")
-			action = Command("tasks show", q.Name, ids[0]) + " has the error. Start a worker whose payload type fits, or run " + Command("tasks cancel", q.Name, ids[0]) + " and submit again."
+			action = Command("tasks show", q.Name, ids[0]) + " has the error. Start a worker whose payload type fits, or run " +
+				Command("tasks cancel", q.Name, ids[0]) + " and submit again."
 		}
 		e.reportOn(q.Name, Warning, "undecodable_tasks", action,
 			"Queue %s has %s whose payload a worker cannot decode%s.", name, display.Count(b.undecodable, "task"), which)
 	}
+
 	var first inspect.Task
 	if len(b.oldest) > 0 {
 		first = b.oldest[0]
@@ -95,24 +102,33 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 	waits := fmt.Sprintf("Queue %s has %s, and the oldest has waited for %s.", name, display.Count(q.Ready, "ready task"), display.Duration(q.Oldest))
 	switch reason := first.WaitReason; {
 	case q.Paused:
-		e.reportOn(q.Name, Note, "queue_paused", "Run "+Command("queues resume", q.Name)+" when it should continue.", "Queue %s is paused, with %s.", name, display.Count(q.Ready, "ready task"))
+		e.reportOn(q.Name, Note, "queue_paused", "Run "+Command("queues resume", q.Name)+" when it should continue.",
+			"Queue %s is paused, with %s.", name, display.Count(q.Ready, "ready task"))
 	case q.Oldest <= longWait, reason == workqueue.WaitUndecodable:
 	case reason == workqueue.WaitRestore:
-		e.reportOn(q.Name, Note, "queue_restored", "Wait. The queue continues by itself.", "Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
+		e.reportOn(q.Name, Note, "queue_restored", "Wait. The queue continues by itself.",
+			"Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
 	case reason == workqueue.WaitSuspect:
-		e.reportOn(q.Name, Warning, "queue_backlog", "The tasks start by themselves, one after another. Find out why the workers crashed, and make the program call Leave before it exits.", "%s %s", waits, first.Why)
+		e.reportOn(q.Name, Warning, "queue_backlog",
+			"The tasks start by themselves, one after another. Find out why the workers crashed, and make the program call Leave before it exits.",
+			"%s %s", waits, first.Why)
 	case reason == workqueue.WaitAffinity:
 		e.reportOn(q.Name, Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
 	case crashing && (q.Running > 0 || b.pooled):
-		e.reportOn(q.Name, Warning, "queue_backlog", "First find out why tasks keep losing their workers, because running more at once may make that worse.", "%s", waits)
+		e.reportOn(q.Name, Warning, "queue_backlog",
+			"First find out why tasks keep losing their workers, because running more at once may make that worse.",
+			"%s", waits)
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
 		action := "Raise that limit in the program or as 'clatter queues set --help' describes, or submit less."
 		if q.Overridden {
-			action = "If the reason for that limit has passed, raise it as 'clatter queues set --help' describes, or remove the overrides with " + Command("queues reset", q.Name) + "."
+			action = "If the reason for that limit has passed, raise it as 'clatter queues set --help' describes, or remove the overrides with " +
+				Command("queues reset", q.Name) + "."
 		}
 		e.reportOn(q.Name, Warning, "queue_backlog", action, "%s %s", waits, first.Why)
 	case b.pooled:
-		e.reportOn(q.Name, Warning, "queue_backlog", "Enlarge the pool, add nodes, or raise the queue's Workers.Priority.", "%s It shares a pool of workers, which other queues keep busy.", waits)
+		e.reportOn(q.Name, Warning, "queue_backlog",
+			"Enlarge the pool, add nodes, or raise the queue's Workers.Priority.",
+			"%s It shares a pool of workers, which other queues keep busy.", waits)
 	case q.Running == 0:
 		why := Command("tasks list --state ready", q.Name) + " lists the waiting tasks."
 		if first.ID != "" {
@@ -126,16 +142,25 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 	default:
 		e.reportOn(q.Name, Warning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
 	}
+
 	if q.OverdueSchedules > 0 {
-		e.reportOn(q.Name, Warning, "schedule_overdue", "Find it with "+Command("schedules list", q.Name)+". Start a program that registers it, or read the log of one that does.",
+		e.reportOn(q.Name, Warning, "schedule_overdue",
+			"Find it with "+Command("schedules list", q.Name)+
+				". Start a program that registers it, or read the log of one that does.",
 			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
 	}
+
 	if dead := q.Dead - q.Expired; dead > 0 { // a redrive leaves expired tasks alone
-		e.reportOn(q.Name, Note, "dead_tasks", "Count their errors with "+Command("tasks errors", q.Name)+" or list them with "+Command("tasks list --state dead", q.Name)+", fix the cause, and run "+Command("tasks redrive", q.Name)+".",
+		e.reportOn(q.Name, Note, "dead_tasks",
+			"Count their errors with "+Command("tasks errors", q.Name)+" or list them with "+
+				Command("tasks list --state dead", q.Name)+", fix the cause, and run "+
+				Command("tasks redrive", q.Name)+".",
 			"Queue %s has %s.", name, display.Count(dead, "dead task"))
 	}
 	if q.Expired > 0 {
-		e.reportOn(q.Name, Note, "expired_tasks", "See them with "+Command("tasks list --state expired", q.Name)+". If they should still run, use "+Command("tasks redrive --expired", q.Name)+".",
+		e.reportOn(q.Name, Note, "expired_tasks",
+			"See them with "+Command("tasks list --state expired", q.Name)+". If they should still run, use "+
+				Command("tasks redrive --expired", q.Name)+".",
 			"Queue %s has %s.", name, display.Count(q.Expired, "expired task"))
 	}
 }

@@ -15,24 +15,29 @@ func (e *examination) checkQuorum() {
 		e.checkRedundancy(voters, down)
 		return
 	}
+
 	if v := e.restorer(); v != nil {
 		e.report(Error, "restore", e.restoreAdvice(v),
-			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, sensitive(cmp.Or(v.Backups.Err, "the restore is under way")))
+			"All calls wait until %s has restored the new cluster from the backup store: %s.",
+			v.name, sensitive(cmp.Or(v.Backups.Err, "the restore is under way")))
 		return
 	}
 	if why := e.suspension(); why != "" {
 		e.report(Error, "claim", e.suspensionAdvice(why), "All calls wait: %s.", sensitive(why))
 		return
 	}
+
 	says, led := "", ""
 	for _, v := range e.views {
-		if v.err == nil && v.Err == "" && v.NotReady != "" && says == "" && (!strings.Contains(v.NotReady, "Recover") || len(e.refusingAddrs())+len(e.refused) == 0) {
+		if v.err == nil && v.Err == "" && v.NotReady != "" && says == "" &&
+			(!strings.Contains(v.NotReady, "Recover") || len(e.refusingAddrs())+len(e.refused) == 0) {
 			says = fmt.Sprintf(" %s says: %s.", v.name, WaitReason(v.NotReady))
 		}
 		if v.err == nil && v.NotReady == "" {
 			led = cmp.Or(led, v.Raft.Leader)
 		}
 	}
+
 	switch lost, refusal, stalled := slices.Concat(down, e.Raft.Superseded), e.refusal(), e.stalledVoters(); {
 	case refusal != "" && led == "":
 		e.report(Error, "refused", refusalAdvice, "Nodes refuse each other, so this command finds no quorum. %s", refusal)
@@ -44,14 +49,18 @@ func (e *examination) checkQuorum() {
 			e.unlessLate("If they are running, check their Advertise, and that UDP is not blocked between them.", e.Names(Member.Up)...),
 			"The cluster has not bootstrapped.%s", says)
 	case led != "":
-		e.report(Error, "reachability", e.unlessLate("Open the UDP ports of the voters to this machine, or use --addr tcp://HOST:PORT of a node that accepts TCP.", e.lateVoters()...),
+		e.report(Error, "reachability",
+			e.unlessLate("Open the UDP ports of the voters to this machine, or use --addr tcp://HOST:PORT of a node that accepts TCP.",
+				e.lateVoters()...),
 			"The nodes have a leader, %s, but this command cannot reach it.", led)
 	case e.guessed && 2*len(lost) >= voters && len(lost) > 0:
 		e.report(Error, "quorum", e.lostVotersAdvice(),
-			"There is no quorum, so all calls wait: %s down or without a log. No voter or standby has answered, so other nodes may be the voters by now.%s", namesAre(lost), says)
+			"There is no quorum, so all calls wait: %s down or without a log. No voter or standby has answered, so other nodes may be the voters by now.%s",
+			namesAre(lost), says)
 	case 2*len(lost) >= voters && len(lost) > 0:
 		e.report(Error, "quorum", e.lostVotersAdvice(),
-			"There is no quorum, so all calls wait: %d of %s must run, and %s down or without a log.", voters/2+1, display.Count(voters, "voter"), namesAre(lost))
+			"There is no quorum, so all calls wait: %d of %s must run, and %s down or without a log.",
+			voters/2+1, display.Count(voters, "voter"), namesAre(lost))
 	case len(stalled) > 0 && len(lost) > 0:
 		e.report(Error, "quorum", "Start the stopped voters with their data directories, follow the findings about the others, and keep every directory.",
 			"There is no quorum, so all calls wait: of the voters, %s down or without a log, and %s unable to write.", namesAre(lost), namesAre(stalled))
@@ -61,7 +70,8 @@ func (e *examination) checkQuorum() {
 	case len(e.lateVoters()) > 0:
 		e.report(Error, "quorum", e.delayAdvice(e.lateVoters()), "No quorum has answered in time, although a majority of the voters is listed as alive.")
 	default:
-		e.report(Error, "quorum", "Check that the voters are running and reach each other (over UDP, unless TCP is set to always), and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
+		e.report(Error, "quorum",
+			"Check that the voters are running and reach each other (over UDP, unless TCP is set to always), and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
 			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
 	}
 }
@@ -72,7 +82,8 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	dead := slices.DeleteFunc(slices.Clone(down), func(name string) bool { return e.refused[name] != "" })
 	switch {
 	case 2*len(dead) > voters: // they cannot all be down, because there is a quorum
-		e.report(Warning, "voter_down", "The node that this command asked is probably cut off. Check its network, and run this command with the address of another node.",
+		e.report(Warning, "voter_down",
+			"The node that this command asked is probably cut off. Check its network, and run this command with the address of another node.",
 			"Of the voters, %s listed as down, although the cluster has a quorum.", namesAre(dead))
 	case len(dead) > 0:
 		var removals []string
@@ -84,7 +95,8 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 			"Of the voters, %s down. The cluster tolerates %s.", namesAre(dead), display.Count(e.Raft.Tolerates, "more failure"))
 	case len(down) > 0: // see checkRefusals
 	case len(e.Raft.Superseded) > 0:
-		e.report(Warning, "superseded", "Wait a few seconds before you stop another node. If it lasts, check that the node has a data directory and can be dialed.",
+		e.report(Warning, "superseded",
+			"Wait a few seconds before you stop another node. If it lasts, check that the node has a data directory and can be dialed.",
 			"%s back without a log, and not yet restored as a voter or standby.", namesAre(e.Raft.Superseded))
 	case voters == 1:
 		e.report(Note, "redundancy", "For production, run three nodes that can vote.", "The cluster has one voter, so it tolerates no failure.")
@@ -97,9 +109,11 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 		e.report(Warning, "redundancy", e.unlessLate(silentVoterAdvice, e.lateVoters()...),
 			"The cluster tolerates only %s: not all of its %d voters follow the leader.", display.Count(e.Raft.Tolerates, "more failure"), voters)
 	}
+
 	for _, m := range e.Members {
 		if lag := e.Raft.Lag[m.Name]; lag > maxLag {
-			e.report(Warning, "lag", e.unlessLate("Check its disk and network, unless it has just started.", m.Name), "%s is %d log entries behind the leader.", m.Name, lag)
+			e.report(Warning, "lag", e.unlessLate("Check its disk and network, unless it has just started.", m.Name),
+				"%s is %d log entries behind the leader.", m.Name, lag)
 		}
 	}
 }
@@ -130,7 +144,8 @@ func (e *examination) lostVotersAdvice() string {
 			"Otherwise start them with their data directories."
 	}
 	if e.guessed {
-		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again." + e.storeAdvice()
+		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again." +
+			e.storeAdvice()
 	}
 	return "Start them with their data directories, or check the network if they are running. Keep every directory. " +
 		"Only if those are lost for good, see 'clatter recover --help'." + e.storeAdvice()
@@ -138,7 +153,10 @@ func (e *examination) lostVotersAdvice() string {
 
 func (e *examination) checkStandbys() {
 	if missing := e.Raft.MissingStandbys; len(missing) > 0 {
-		e.report(Warning, "standbys", e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses, and upgrade them if they run an older build.", missing...),
-			"The cluster lacks %s, so a failed voter may not be replaced: %s running and allowed to vote, but not following the log.", display.Count(len(missing), "standby"), namesAre(missing))
+		e.report(Warning, "standbys",
+			e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses, and upgrade them if they run an older build.",
+				missing...),
+			"The cluster lacks %s, so a failed voter may not be replaced: %s running and allowed to vote, but not following the log.",
+			display.Count(len(missing), "standby"), namesAre(missing))
 	}
 }

@@ -100,6 +100,7 @@ func (e *examination) checkRefusals() {
 		}
 	}
 	if len(others) > 0 && e.refusal() == "" {
-		e.report(Note, "refused", "If it belongs to another cluster, check Join. "+refusalAdvice, "A node at %s is no member, and %s.", someNames(others), unknownDifference)
+		e.report(Note, "refused", "If it belongs to another cluster, check Join. "+refusalAdvice,
+			"A node at %s is no member, and %s.", someNames(others), unknownDifference)
 	}
 }

@@ -27,11 +27,14 @@ func (e *examination) checkSagas() {
 			if s.MoreStuck {
 				runs = "more than " + runs
 			}
-			e.reportOn(s.Name, Warning, "saga_stuck", "Read the errors with "+Command("sagas list --stuck", s.Name)+", fix the cause, and run "+Command("sagas redrive --all", s.Name)+".",
+			e.reportOn(s.Name, Warning, "saga_stuck",
+				"Read the errors with "+Command("sagas list --stuck", s.Name)+", fix the cause, and run "+
+					Command("sagas redrive --all", s.Name)+".",
 				"Saga %s has %s.", display.Quote(s.Name), runs)
 		}
 		if s.Active > 0 && s.Workers == 0 {
-			e.reportOn(s.Name, Warning, "saga_no_worker", "Start a program that calls Handle for the saga.", "Saga %s has %s and no worker.", display.Quote(s.Name), display.Count(s.Active, "active run"))
+			e.reportOn(s.Name, Warning, "saga_no_worker", "Start a program that calls Handle for the saga.",
+				"Saga %s has %s and no worker.", display.Quote(s.Name), display.Count(s.Active, "active run"))
 		}
 	}
 }

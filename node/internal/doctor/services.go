@@ -28,9 +28,12 @@ func (e *examination) checkServices() {
 		switch bad := slices.DeleteFunc(slices.Clone(all), func(in service.Instance) bool { return in.Healthy }); len(bad) {
 		case 0:
 		case len(all):
-			e.reportOn(name, Error, "service_down", action, "Service %s has no healthy instance. The one on %s says: %s.", display.Quote(name), bad[0].Node, sensitive(bad[0].Reason))
+			e.reportOn(name, Error, "service_down", action,
+				"Service %s has no healthy instance. The one on %s says: %s.",
+				display.Quote(name), bad[0].Node, sensitive(bad[0].Reason))
 		default:
-			e.reportOn(name, Note, "service_degraded", action, "Service %s has %s of %d.", display.Quote(name), display.Count(len(bad), "unhealthy instance"), len(all))
+			e.reportOn(name, Note, "service_degraded", action,
+				"Service %s has %s of %d.", display.Quote(name), display.Count(len(bad), "unhealthy instance"), len(all))
 		}
 	}
 }

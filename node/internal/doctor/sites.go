@@ -46,11 +46,15 @@ func (e *examination) checkSites() {
 		case m.Refused:
 			e.report(Error, "mirror_refused", "Restore a current backup in that site, or save the copy. To replace the copy with the site's present keys, run "+
 				Command("kv put", m.FollowKey(), "yes")+".",
-				"The mirror %s keeps its copy and is not updated, because site %s was bootstrapped again or rolled back, and may lack its data.", display.Quote(m.To), display.Quote(m.Site))
+				"The mirror %s keeps its copy and is not updated, because site %s was bootstrapped again or rolled back, and may lack its data.",
+				display.Quote(m.To), display.Quote(m.Site))
 		case m.Stale() && !m.Heard.IsZero():
-			e.report(Warning, "mirror_stale", action, "The mirror %s last heard from site %s %s ago.", display.Quote(m.To), display.Quote(m.Site), display.Duration(e.now.Sub(m.Heard)))
+			e.report(Warning, "mirror_stale", action,
+				"The mirror %s last heard from site %s %s ago.",
+				display.Quote(m.To), display.Quote(m.Site), display.Duration(e.now.Sub(m.Heard)))
 		case !m.Synced:
-			e.report(Note, "mirror_incomplete", "Wait for the copy. "+action, "The mirror %s of site %s is not complete.", display.Quote(m.To), display.Quote(m.Site))
+			e.report(Note, "mirror_incomplete", "Wait for the copy. "+action,
+				"The mirror %s of site %s is not complete.", display.Quote(m.To), display.Quote(m.Site))
 		}
 	}
 }

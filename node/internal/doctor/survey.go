@@ -20,6 +20,7 @@ import (
 func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var voters, others []string
 	for _, p := range d.peers() {
 		switch {
@@ -33,6 +34,7 @@ func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 	if len(voters) == 0 {
 		voters = others // they remember who voted, while this node knows only the initial voters
 	}
+
 	var best *nodeView
 	oldBuild := false
 	views := d.askAll(ctx, voters, "")
@@ -49,6 +51,7 @@ func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 	if best != nil {
 		return best.Raft, nil
 	}
+
 	if oldBuild {
 		_ = d.probeQuorum(ctx) // makes this node's view current, if that is possible
 	}
@@ -116,10 +119,12 @@ func (d *Doctor) Members(raft node.Status) []Member {
 	for m := range d.members.Members() {
 		byName[m.Name] = Member{Member: m}
 	}
+
 	notes := map[string]membership.Note{}
 	for _, p := range d.peers() {
 		notes[p.Name] = p.Note
 	}
+
 	members := make([]Member, 0, len(byName))
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		m := byName[name]

@@ -109,12 +109,14 @@ func (a addrChoice) choose() (netip.Addr, error) {
 			routed = append(routed, from)
 		}
 	}
+
 	switch found := a.preferred(listed); {
 	case len(found) > 0:
 		return found[0], nil // peers dial all of them, and the lowest is on the same network on each machine
 	case len(routed) > 0:
 		return only(a.preferred(routed), "the seeds are reached from several addresses")
 	}
+
 	global := a.preferred(slices.DeleteFunc(slices.Clone(a.own), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() }))
 	if len(global) > 1 {
 		if ip, err := a.primary(); err == nil && slices.Contains(global, ip) {
@@ -124,6 +126,7 @@ func (a addrChoice) choose() (netip.Addr, error) {
 	if len(global) > 0 {
 		return only(global, "this machine has several addresses")
 	}
+
 	if local := a.preferred(slices.DeleteFunc(slices.Clone(a.own), func(ip netip.Addr) bool { return !ip.IsLoopback() })); len(local) > 0 && !a.remote {
 		return local[0], nil
 	}

@@ -25,6 +25,7 @@ func (a addrChoice) rank(named []netip.Addr, socket netip.Addr) []netip.Addr {
 	for _, ip := range named {
 		best = append(best, ip.Unmap())
 	}
+
 	oneMachine := len(a.seeds) > 0 && !slices.ContainsFunc(a.seeds, func(seed netip.AddrPort) bool { return !seed.Addr().IsLoopback() })
 	for _, seed := range a.seeds {
 		// This node's own entry says nothing about the route to its peers.
@@ -35,12 +36,14 @@ func (a addrChoice) rank(named []netip.Addr, socket netip.Addr) []netip.Addr {
 			sources = append(sources, from)
 		}
 	}
+
 	prefer := func(good func(netip.Addr) bool) {
 		if slices.ContainsFunc(best, good) {
 			rest = append(slices.DeleteFunc(slices.Clone(best), good), rest...)
 			best = slices.DeleteFunc(best, func(ip netip.Addr) bool { return !good(ip) })
 		}
 	}
+
 	prefer(func(ip netip.Addr) bool { return ip == socket })
 	prefer(func(ip netip.Addr) bool { return ip.IsGlobalUnicast() || (ip.IsLoopback() && oneMachine) })
 	prefer(func(ip netip.Addr) bool {
@@ -49,6 +52,7 @@ func (a addrChoice) rank(named []netip.Addr, socket netip.Addr) []netip.Addr {
 	prefer(func(ip netip.Addr) bool {
 		return slices.ContainsFunc(sources, func(from netip.Addr) bool { return from.Is4() == ip.Is4() })
 	})
+
 	// Where both IP versions work, the resolver decides, as it does for nodes of earlier releases.
 	is4 := best[0].Is4()
 	prefer(func(ip netip.Addr) bool { return ip.Is4() == is4 })

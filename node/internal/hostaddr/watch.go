@@ -107,6 +107,7 @@ func (w *Watch) record(own []assigned, missing bool) (candidates []assigned) {
 		if !a.Addr().IsGlobalUnicast() || indexOf(w.initial, a.Addr()) >= 0 {
 			continue
 		}
+
 		h := w.later[a.Addr()]
 		if h == nil {
 			h = &history{early: !w.connected}
@@ -121,10 +122,12 @@ func (w *Watch) record(own []assigned, missing bool) (candidates []assigned) {
 		} else if h.alone.IsZero() {
 			h.alone = now
 		}
+
 		if missing || (h.early && w.basis < listedBySeeds) {
 			candidates = append(candidates, a)
 		}
 	}
+
 	for _, h := range w.later {
 		if !h.seen.Equal(now) {
 			h.alone = time.Time{}

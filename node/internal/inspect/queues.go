@@ -129,7 +129,8 @@ func (in *Inspector) summarizedQueues(ctx context.Context, prefix string) ([]Que
 		return nil, err
 	}
 	if sum.Queues > uint64(len(sum.Busiest)) {
-		return nil, fmt.Errorf("%w: %w, which lists only %d of the %d queues; finish the upgrade", consensus.ErrVersion, errUnknownQuery, len(sum.Busiest), sum.Queues)
+		return nil, fmt.Errorf("%w: %w, which lists only %d of the %d queues; finish the upgrade",
+			consensus.ErrVersion, errUnknownQuery, len(sum.Busiest), sum.Queues)
 	}
 	all := []Queue{}
 	for i := range sum.Busiest {
@@ -187,6 +188,7 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 	if err != nil {
 		return QueueDetail{}, err
 	}
+
 	set := s.Settings
 	d := QueueDetail{
 		Queue: countsOf(name, &s),
@@ -197,6 +199,7 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 		},
 		Nodes: []Worker{}, Crons: []Schedule{},
 	}
+
 	for _, n := range s.Nodes {
 		d.Nodes = append(d.Nodes, Worker{Node: n.Node, Running: n.Running, Wants: n.Wants})
 	}
@@ -206,12 +209,14 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 		}
 		d.Workers = len(d.Nodes)
 	}
+
 	for _, c := range crons {
 		d.Crons = append(d.Crons, Schedule{
 			Queue: name, Name: c.Name, Schedule: c.Schedule, Last: c.Last.UTC(),
 			LastTick: c.LastTick.UTC(), NextTick: c.Next.UTC(), Paused: c.Paused, Overdue: c.Overdue,
 		})
 	}
+
 	if err := in.addHistory(ctx, &d); err != nil {
 		return QueueDetail{}, fmt.Errorf("queue %s: %w", display.Quote(name), err)
 	}

@@ -47,7 +47,9 @@ type ShardPage struct {
 
 // Shards returns a group with the first shards that match. A limit of 0 is none.
 func Shards(ctx context.Context, h shard.Host, group string, f ShardFilter, limit int) (page ShardPage, err error) {
-	state, states := shard.State(strings.ToLower(f.State)), []shard.State{shard.Running, shard.Starting, shard.Moving, shard.Waiting, shard.Failing, shard.Stuck}
+	state, states := shard.State(strings.ToLower(f.State)), []shard.State{
+		shard.Running, shard.Starting, shard.Moving, shard.Waiting, shard.Failing, shard.Stuck,
+	}
 	if state != "" && !slices.Contains(states, state) {
 		return page, fmt.Errorf("%w: the state %s is none of %v", consensus.ErrInvalid, display.Quote(f.State), states)
 	}

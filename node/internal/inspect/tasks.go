@@ -144,6 +144,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	if !s.Payloads {
 		q.N = 1
 	}
+
 	states := States
 	if len(s.States) > 0 {
 		states = s.States
@@ -159,6 +160,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	if s.Purgeable {
 		q.Filter.States &^= 1<<command.StateRunning | 1<<command.StateStopping
 	}
+
 	if s.Older < 0 || s.Limit < 0 {
 		return q, invalid("the age and the limit of a search cannot be negative")
 	}
@@ -168,6 +170,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	if n := max(len(s.Err), len(s.Payload)); n > MaxText {
 		return q, invalid("the text of a search has %d bytes, at most %d are allowed: search for a part of it", n, MaxText)
 	}
+
 	q.Filter.OrderKey, q.Filter.Older = s.OrderKey, uint64(s.Older)
 	q.Filter.Err, q.Filter.Payload = s.Err, s.Payload
 	for _, id := range s.IDs {
@@ -178,6 +181,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 		q.Filter.IDs = append(q.Filter.IDs, n)
 	}
 	slices.Sort(q.Filter.IDs)
+
 	if s.From != "" {
 		from, err := parseID(s.From)
 		q.Seq = uint64(from)

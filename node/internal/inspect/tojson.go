@@ -42,8 +42,10 @@ func nextJSON(d *msgpack.Decoder) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
+
 	case msgpcode.IsFixedMap(code) || code == msgpcode.Map16 || code == msgpcode.Map32:
 		return mapJSON(d)
+
 	case msgpcode.IsFixedArray(code) || code == msgpcode.Array16 || code == msgpcode.Array32:
 		n, err := d.DecodeArrayLen()
 		items := make([][]byte, max(n, 0))
@@ -51,18 +53,22 @@ func nextJSON(d *msgpack.Decoder) ([]byte, error) {
 			items[i], err = nextJSON(d)
 		}
 		return enclose('[', items, ']'), err
+
 	case msgpcode.IsString(code) || msgpcode.IsBin(code):
 		b, err := d.DecodeBytes()
 		if !utf8.Valid(b) || (msgpcode.IsBin(code) && bytes.ContainsFunc(b, isControl)) {
 			return taggedBytes(wire.TagBinary, b), err
 		}
 		return quote(string(b)), err
+
 	case msgpcode.IsExt(code):
 		raw, err := d.DecodeRaw()
 		return extJSON(raw), err
+
 	case code == msgpcode.Float:
 		f, err := d.DecodeFloat32()
 		return tagged(wire.TagFloat32, floatJSON(float64(f), 32)), err
+
 	case code == msgpcode.Double:
 		f, err := d.DecodeFloat64()
 		if math.IsNaN(f) || math.IsInf(f, 0) {
@@ -70,6 +76,7 @@ func nextJSON(d *msgpack.Decoder) ([]byte, error) {
 		}
 		return floatJSON(f, 64), err
 	}
+
 	v, err := d.DecodeInterfaceLoose() // nil, a boolean or an integer
 	if err != nil {
 		return nil, err
@@ -84,6 +91,8 @@ func mapJSON(d *msgpack.Decoder) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A JSON object needs distinct string keys, and must not look like a tag. Other maps become lists of pairs.
 	keys, values := make([][]byte, n), make([][]byte, n)
 	plain, seen := true, map[string]bool{}
 	for i := range n {
@@ -97,6 +106,7 @@ func mapJSON(d *msgpack.Decoder) ([]byte, error) {
 		plain = plain && key[0] == '"' && !seen[key] && (n > 1 || !wire.IsTag(key[1:len(key)-1]))
 		seen[key] = true
 	}
+
 	entries := make([][]byte, n)
 	for i := range n {
 		if plain {
@@ -105,6 +115,7 @@ func mapJSON(d *msgpack.Decoder) ([]byte, error) {
 			entries[i] = enclose('[', [][]byte{keys[i], values[i]}, ']')
 		}
 	}
+
 	if plain {
 		return enclose('{', entries, '}'), nil
 	}

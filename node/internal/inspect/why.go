@@ -17,6 +17,7 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 		until = timeOf(w.Until).Format(time.RFC3339)
 	}
 	tasks := strings.Join(t.WaitsFor, ", ")
+
 	switch w.Reason {
 	case command.WaitOrderKey:
 		return workqueue.WaitOrderKey, fmt.Sprintf("It waits behind task %s, which has the same order key %s.", tasks, display.Quote(t.OrderKey))
@@ -51,7 +52,9 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 		return workqueue.WaitRate, fmt.Sprintf("The queue's rate limit allows the next start at %s.", until)
 	case command.WaitSuspect:
 		if w.Until != 0 {
-			return workqueue.WaitSuspect, fmt.Sprintf("It may have crashed its workers. It runs again if one of those processes returns by %s, and is dead otherwise.", until)
+			return workqueue.WaitSuspect, fmt.Sprintf(
+				"It may have crashed its workers. It runs again if one of those processes returns by %s, and is dead otherwise.",
+				until)
 		}
 		return workqueue.WaitSuspect, "It has lost a worker, and each free node is first trying another task that may have caused a crash."
 	case command.WaitBusy:

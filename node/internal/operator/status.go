@@ -81,7 +81,10 @@ type Attempts struct {
 // AttemptsOf lists the queues that have failing, running or repeatedly lost attempts, many dead tasks, or refused checkpoints.
 func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
 	for _, q := range r.Queues() {
-		a := Attempts{Queue: q.Name, Failing: q.Failing(), OldestRunning: q.OldestRunning(), Blocking: int(q.Blocking.Load()), DeadPercent: q.DeadPercent(), LostTogether: q.LostTogether()}
+		a := Attempts{
+			Queue: q.Name, Failing: q.Failing(), OldestRunning: q.OldestRunning(),
+			Blocking: int(q.Blocking.Load()), DeadPercent: q.DeadPercent(), LostTogether: q.LostTogether(),
+		}
 		if n, last := q.DeadDropped(); time.Since(last) < 24*time.Hour {
 			a.DeadDropped = n
 		}

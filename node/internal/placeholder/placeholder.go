@@ -32,7 +32,8 @@ var whole = regexp.MustCompile(`^(?:` + strings.Join([]string{
 
 // embedded matches a placeholder inside other text. It is stricter than whole, because a long
 // random secret has many places at which it could match by chance.
-var embedded = regexp.MustCompile(`\$\{` + name + `(?::?[-?][^}]*)?\}|\$\(` + name + `\)|%` + name + `%|\{\{-? *[.$]?[A-Za-z_][\w.]{3,}(?: [^{}]*)?\}\}|\$[A-Z]{2,}(?:_[A-Z0-9]{2,})+\b`)
+var embedded = regexp.MustCompile(`\$\{` + name + `(?::?[-?][^}]*)?\}|\$\(` + name + `\)|%` + name +
+	`%|\{\{-? *[.$]?[A-Za-z_][\w.]{3,}(?: [^{}]*)?\}\}|\$[A-Z]{2,}(?:_[A-Z0-9]{2,})+\b`)
 
 // minSecret is the length of the shortest secret that is accepted anywhere, in bytes.
 const minSecret = 16

@@ -60,6 +60,7 @@ func (r *Role) fields() conffile.Fields {
 			return err
 		},
 	}
+
 	for _, action := range OnCluster {
 		fields[string(action)] = func(v conffile.Value) error {
 			var granted bool
@@ -70,11 +71,13 @@ func (r *Role) fields() conffile.Fields {
 			return err
 		}
 	}
+
 	for _, action := range OnNames {
 		fields[string(action)] = func(list conffile.Value) error {
 			return list.Each(func(v conffile.Value) error { return r.readEntry(v, action) })
 		}
 	}
+
 	return fields
 }
 

@@ -107,6 +107,8 @@ func (p *Policy) Authorize(q access.Question) error {
 	if p.Find(q) != nil {
 		return nil
 	}
+
+	// If a grant almost fits, the refusal names it, because that shows what to correct.
 	atHome, oneName, submit := q, q, q
 	atHome.Site, oneName.Prefix, submit.Submits = "", false, true
 	for _, near := range []struct {
@@ -121,6 +123,7 @@ func (p *Policy) Authorize(q access.Question) error {
 			return fmt.Errorf("role %q (line %d) allows %s", g.Role, g.Line, near.limit)
 		}
 	}
+
 	var roles []string
 	for _, r := range p.Roles {
 		if r.Selects(q.Node) {

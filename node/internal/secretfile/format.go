@@ -35,6 +35,7 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var secrets []secretLine
 	comments := 0
 	for i, line := range splitSecretLines(text) {
@@ -42,6 +43,7 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 			comments++
 			continue
 		}
+
 		if utf8.ValidString(line) {
 			line = textfile.Trim(line)
 		} else {
@@ -50,6 +52,7 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 		if line == "" {
 			continue
 		}
+
 		if secret, ok := insecureSecret(line); ok {
 			secrets = append(secrets, secretLine{number: i + 1, secret: []byte(secret), insecure: true})
 			continue
@@ -59,6 +62,7 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 		}
 		secrets = append(secrets, secretLine{number: i + 1, secret: []byte(line)})
 	}
+
 	switch {
 	case len(secrets) > 0:
 		return secrets, nil
@@ -102,20 +106,45 @@ var ambiguousSecrets = []struct {
 	form *regexp.Regexp
 	says string
 }{
-	{regexp.MustCompile(`\x00`), "contains NUL bytes, as when UTF-16 is appended to UTF-8: save the whole file as UTF-8"},
-	{regexp.MustCompile(`\x1b\[[0-9;]*m`), "contains terminal color codes: save the output without color"},
-	{regexp.MustCompile(`\x{feff}`), "contains a byte order mark, as when two files are joined: put each secret on a line of its own"},
-	{regexp.MustCompile(`^(/\*|<!--|\{#|<#|(?i:rem)|::)(\s|$)|^/\*.*\*/$|^<!--.*-->$`), "looks like a comment of an unsupported kind: begin each comment line with #"},
-	{regexp.MustCompile(`^` + pemHeader), "begins a PEM block, whose first line is public: use a line of random characters, such as the output of `openssl rand -hex 32`"},
-	{regexp.MustCompile(`\s(#|(//|;)\s)`), "may end in a comment: move the comment to a line of its own"},
-	{regexp.MustCompile(`^(".*"|'.*'|“.*”|‘.*’)$`), "is in quotes, which may or may not be part of the secret: write the secret without them"},
-	{regexp.MustCompile(`(?i)^(export\s+)?([a-z]+[_.-]?)*(secret|password|token|[_.-]key)(\s*=\s*[^=\s]|:\s)`), "looks like a setting with a name: write the secret alone, without the name"},
+	{
+		regexp.MustCompile(`\x00`),
+		"contains NUL bytes, as when UTF-16 is appended to UTF-8: save the whole file as UTF-8",
+	},
+	{
+		regexp.MustCompile(`\x1b\[[0-9;]*m`),
+		"contains terminal color codes: save the output without color",
+	},
+	{
+		regexp.MustCompile(`\x{feff}`),
+		"contains a byte order mark, as when two files are joined: put each secret on a line of its own",
+	},
+	{
+		regexp.MustCompile(`^(/\*|<!--|\{#|<#|(?i:rem)|::)(\s|$)|^/\*.*\*/$|^<!--.*-->$`),
+		"looks like a comment of an unsupported kind: begin each comment line with #",
+	},
+	{
+		regexp.MustCompile(`^` + pemHeader),
+		"begins a PEM block, whose first line is public: use a line of random characters, such as the output of `openssl rand -hex 32`",
+	},
+	{
+		regexp.MustCompile(`\s(#|(//|;)\s)`),
+		"may end in a comment: move the comment to a line of its own",
+	},
+	{
+		regexp.MustCompile(`^(".*"|'.*'|“.*”|‘.*’)$`),
+		"is in quotes, which may or may not be part of the secret: write the secret without them",
+	},
+	{
+		regexp.MustCompile(`(?i)^(export\s+)?([a-z]+[_.-]?)*(secret|password|token|[_.-]key)(\s*=\s*[^=\s]|:\s)`),
+		"looks like a setting with a name: write the secret alone, without the name",
+	},
 }
 
 // checkSecretLine returns an error whose text continues "line N".
 func checkSecretLine(line string) error {
 	if rest, ok := strings.CutPrefix(line, insecurePrefix); ok && placeholder.Is(rest) {
-		return fmt.Errorf(`is not a valid insecure line: put the placeholder, of %d bytes or more, in double quotes, and write \" for a quote inside it`, MinBytes)
+		return fmt.Errorf(`is not a valid insecure line: put the placeholder, of %d bytes or more, in double quotes, and write \" for a quote inside it`,
+			MinBytes)
 	}
 	if placeholder.Is(line) {
 		return errors.New("looks like a placeholder that was not filled in: replace it with the secret; " +

@@ -54,7 +54,8 @@ func (p Process) Advice(state, limit int64) string {
 	}
 	set := fmt.Sprintf("'%s', and use GOMEMLIMIT=%s.", SetCommand(fit.MemoryBytes), Format(fit.GoLimit))
 	if Fills(state, fit.MemoryBytes) {
-		return "Give " + grow + ". If you cannot add memory, let any backlog drain, because a limit that the data already exceeds also refuses the writes of task handlers. Then run " + set + ownNeeds
+		return "Give " + grow +
+			". If you cannot add memory, let any backlog drain, because a limit that the data already exceeds also refuses the writes of task handlers. Then run " + set + ownNeeds
 	}
 	advice := "Run " + set
 	if want > fit.MemoryBytes {
