@@ -32,7 +32,8 @@ func (c *Config) warnOfLiteralValues() {
 		if endsInComment(p.path, hashesInPath) {
 			log.Warn(p.field + commentWarning + "; check which path has your data before you correct it")
 		} else if address.Trim(p.path) != p.path || home || placeholder.InText(p.path) {
-			log.Warn(p.field + " is used literally: white space and quotes around it are part of the path, and ~ is not expanded, nor are variables and placeholders; " +
+			log.Warn(p.field + " is used literally: white space and quotes around it are part of the path, " +
+				"and ~ is not expanded, nor are variables and placeholders; " +
 				"check which path has your data, and write that out")
 		}
 	}

@@ -22,7 +22,8 @@ type conflictError struct{ files, risk string }
 func (e *conflictError) Unwrap() error { return errConflict }
 
 func (e *conflictError) Error() string {
-	advice := "keep the nodes running, and give each cluster its own Cluster name or store; if the other one is gone for good and its state is unwanted, move its files away"
+	advice := "keep the nodes running, and give each cluster its own Cluster name or store; " +
+		"if the other one is gone for good and its state is unwanted, move its files away"
 	if e.risk == RiskOutdated {
 		advice = "keep all files and directories, and run 'clatter doctor'"
 	}

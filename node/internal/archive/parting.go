@@ -40,8 +40,8 @@ func (a *Archiver) BeginLeave(ctx context.Context) (stop func()) {
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			a.cfg.Logger.Warn("backups: this node leaves and cannot write to the store, so another voter is to lead and save the final backup",
-				"err", display.Error(err))
+			a.cfg.Logger.Warn("backups: this node leaves and cannot write to the store, "+
+				"so another voter is to lead and save the final backup", "err", display.Error(err))
 			a.cfg.Replica.StepDown()
 			stepDowns++
 			wait.SleepOr(ctx, poll, changed)

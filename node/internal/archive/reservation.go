@@ -95,7 +95,8 @@ func (a *Archiver) reserve(ctx context.Context, c catalog, g forming.Group, firs
 			return generation, nil
 		}
 		if a.reservations.age(generation) < forming.ClaimSilence {
-			return 0, fmt.Errorf("another cluster of the same name has reserved the next generation (%s); this one goes on by itself if that one does not start within %v",
+			return 0, fmt.Errorf("another cluster of the same name has reserved the next generation (%s); "+
+				"this one goes on by itself if that one does not start within %v",
 				a.folder.path(name), forming.ClaimSilence)
 		}
 	}

@@ -159,7 +159,8 @@ func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.G
 		return l, err
 	}
 	if !after.claimedBy(own) {
-		return l, errors.Join(fmt.Errorf("the backup store does not list %s, which was just written, so it may hide backups too: check its address, and any proxy in front of it",
+		return l, errors.Join(fmt.Errorf("the backup store does not list %s, which was just written, "+
+			"so it may hide backups too: check its address, and any proxy in front of it",
 			a.folder.path(own.claimName())), a.folder.delete(ctx, own.claimName()))
 	}
 

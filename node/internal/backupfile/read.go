@@ -104,7 +104,8 @@ func read(r io.Reader, use func(state io.Reader, size int64)) (head Head, _ erro
 	case err != nil:
 		return head, err
 	case !intact && len(rest) > 0:
-		return head, Invalid(fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s",
+		return head, Invalid(fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: "+
+			"it was appended to after a failed write, or converted as text; %s",
 			head.Bytes, textAdvice))
 	case !intact:
 		return head, Invalid(fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes))
@@ -191,8 +192,8 @@ func endsEarly(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err,
 // trailingData describes what follows a valid backup of the given size.
 func trailingData(rest []byte, size int64) error {
 	if bytes.Contains(rest, []byte(magic)) || bytes.HasPrefix(rest, []byte(gzipMagic)) {
-		return Invalid(fmt.Sprintf("it has trailing data: a second backup follows the first, which has %d bytes; restore from a file that holds only one",
-			size))
+		return Invalid(fmt.Sprintf("it has trailing data: a second backup follows the first, "+
+			"which has %d bytes; restore from a file that holds only one", size))
 	}
 	return Invalid(fmt.Sprintf("it has trailing data after a valid backup of %d bytes; cut it to that length", size))
 }

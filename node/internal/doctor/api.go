@@ -12,11 +12,13 @@ func (e *examination) checkAPI() {
 					"The API of %s refuses callers that it cannot check (%d so far). The last was %s.", v.name, p.Total, p.Last)
 			case operator.APILimit:
 				e.report(Warning, "api_limit",
-					"Check that the caller closes its sessions, and reads or closes its watches. Then raise --api-max-requests, --api-max-streams or --api-max-sessions.",
+					"Check that the caller closes its sessions, and reads or closes its watches. "+
+						"Then raise --api-max-requests, --api-max-streams or --api-max-sessions.",
 					"The API of %s refuses calls beyond a caller's limit (%d so far). The last was from %s.", v.name, p.Total, p.Last)
 			case operator.APIExpired:
 				e.report(Warning, "api_expired",
-					"Check whether the caller has crashed, or reaches the agents through a load balancer. If not, let it renew from another thread, or give its session a longer TTL.",
+					"Check whether the caller has crashed, or reaches the agents through a load balancer. "+
+						"If not, let it renew from another thread, or give its session a longer TTL.",
 					"API callers of %s have stopped renewing sessions that were in use (%d so far). The last was %s.", v.name, p.Total, p.Last)
 			}
 		}

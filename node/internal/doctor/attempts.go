@@ -148,8 +148,10 @@ func (e *examination) checkFailing(queue string, a attempts) {
 func (e *examination) checkRunning(queue string, a attempts) {
 	if len(a.blocking) > 0 {
 		e.reportOn(a.subject, Warning, "queue_blocked",
-			"The log there names the task. Restart that node if the handler does not return, and make the handler obey its context.",
-			"Queue %s has a hung handler on %s. It keeps other tasks from starting, because Workers.N, Concurrency or the size of its pool is 1, or its pool is strict.",
+			"The log there names the task. "+
+				"Restart that node if the handler does not return, and make the handler obey its context.",
+			"Queue %s has a hung handler on %s. It keeps other tasks from starting, "+
+				"because Workers.N, Concurrency or the size of its pool is 1, or its pool is strict.",
 			display.Quote(queue), strings.Join(a.blocking[:min(len(a.blocking), maxRepeats)], ", "))
 		return
 	}

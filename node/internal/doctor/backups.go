@@ -36,10 +36,12 @@ func (e *examination) restoreAdvice(v *nodeView) string {
 
 	switch {
 	case manual && noDir:
-		return "That node has no Dir. If the earlier cluster had data directories, stop all waiting nodes and clients, and start the nodes with Dir set to those. " +
+		return "That node has no Dir. If the earlier cluster had data directories, " +
+			"stop all waiting nodes and clients, and start the nodes with Dir set to those. " +
 			"Otherwise stop all nodes and remove Backups.RestoreManually (--backup-restore-manually), which blocks every full restart without a Dir."
 	case manual:
-		return "Check Dir and the mounts, and bring the old data directories back: stop these nodes, move their new directories aside, and start them on the old ones. " +
+		return "Check Dir and the mounts, and bring the old data directories back: " +
+			"stop these nodes, move their new directories aside, and start them on the old ones. " +
 			"Then restart the workers and clients that have started meanwhile. " +
 			"Only if those are gone for good, stop all nodes, and start them once without Backups.RestoreManually (--backup-restore-manually)."
 	}
@@ -51,7 +53,8 @@ func (e *examination) storeAdvice() string {
 	if !slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.HasStore }) {
 		return ""
 	}
-	return " Only if all directories are lost for good, stop every member, including workers, move the new directories aside, and start the nodes on the backup store, " +
+	return " Only if all directories are lost for good, stop every member, including workers, " +
+		"move the new directories aside, and start the nodes on the backup store, " +
 		"once without Backups.RestoreManually."
 }
 
@@ -70,10 +73,13 @@ func (e *examination) suspension() string {
 func (e *examination) suspensionAdvice(why string) string {
 	if strings.HasPrefix(why, forming.Paused) {
 		return "Keep the nodes running, and run " + e.saveBackup() + ". If the later cluster is unwanted, stop it and move the files of its generation away. " +
-			"Only then restore the voters' access to the backup store. If only new nodes have access, promote one of them, and make it the leader as 'clatter voters transfer --help' describes."
+			"Only then restore the voters' access to the backup store. " +
+			"If only new nodes have access, promote one of them, " +
+			"and make it the leader as 'clatter voters transfer --help' describes."
 	}
 	return "Restore the voters' access to the backup store, and keep the nodes running. The cluster continues by itself. " +
-		"If only new nodes have access, promote one of them as 'clatter voters promote --help' describes, and stop an old node. If another cluster owns the store, follow the finding about that."
+		"If only new nodes have access, promote one of them as 'clatter voters promote --help' describes, " +
+		"and stop an old node. If another cluster owns the store, follow the finding about that."
 }
 
 // conflict says which other cluster has used the backup folder, or returns "".
@@ -91,7 +97,8 @@ func (e *examination) conflictAdvice(why string) string {
 	if strings.HasSuffix(why, archive.RiskOutdated) {
 		return "Keep all files and directories. Stop the programs that write, run " + e.saveBackup() +
 			", and compare that file with the newest backup in the store. " +
-			"If the store has the newer state, stop all nodes, move their directories aside, and let them join the later cluster or, if that is gone for good, " +
+			"If the store has the newer state, stop all nodes, move their directories aside, " +
+			"and let them join the later cluster or, if that is gone for good, " +
 			"start them once without Backups.RestoreManually. Only if the state in the store is unwanted, as after a trial or a recovery from a file, " +
 			"stop the other cluster and move its generations out of the folder."
 	}
@@ -99,7 +106,8 @@ func (e *examination) conflictAdvice(why string) string {
 	if strings.HasSuffix(why, archive.RiskInMemory) {
 		advice = "Keep the nodes running, because a restart would restore the other state. Run " + e.saveBackup() + ", and inspect those backups. "
 	}
-	return advice + "If their cluster has stopped for good and you do not want its state, move them out of the folder, with any earlier generations of theirs. " +
+	return advice + "If their cluster has stopped for good and you do not want its state, " +
+		"move them out of the folder, with any earlier generations of theirs. " +
 		"After a recovery from a file, move the whole old folder away."
 }
 
@@ -145,7 +153,8 @@ func (e *examination) checkBackups() {
 		}
 		if v.Backups.StandsIn {
 			e.report(Warning, "backup_overdue",
-				"Check the leader's log and its access to the store. Until that is fixed, move the leadership to a node that can use the store.",
+				"Check the leader's log and its access to the store. "+
+					"Until that is fixed, move the leadership to a node that can use the store.",
 				"The leader's backups are overdue, so %s saves them.", v.name)
 		}
 	}
@@ -184,7 +193,8 @@ func (e *examination) checkRestoreSetting() {
 	})
 	if len(automatic) > 0 && e.NoQuorum == nil {
 		e.report(Note, "restore_automatic", "Set Backups.RestoreManually (--backup-restore-manually) on every node that can vote.",
-			"%s set to restore the backup store into empty data directories. After a start with missing mounts, the old directories would return as a second cluster.",
+			"%s set to restore the backup store into empty data directories. "+
+				"After a start with missing mounts, the old directories would return as a second cluster.",
 			namesAre(automatic))
 	}
 }

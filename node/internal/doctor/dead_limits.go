@@ -9,7 +9,8 @@ import (
 func (e *examination) checkDeadLimit(l node.LimitUsage) {
 	if (l.Name == node.LimitQueueDeadTasks || l.Name == node.LimitDeadBytes) && l.Max > 0 && float64(l.Used)*100 > float64(l.Max)*limitPercent {
 		e.report(Warning, "dead_limit",
-			"Raise the limit as 'clatter limits set --help' describes, or redrive the dead tasks. Purge those that are no longer needed.",
+			"Raise the limit as 'clatter limits set --help' describes, or redrive the dead tasks. "+
+				"Purge those that are no longer needed.",
 			"%d of %d are used of the limit %q. Beyond it, the oldest dead tasks are dropped.", l.Used, l.Max, l.Name)
 	}
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // delayAction is the advice of every finding whose likely cause is scheduling delay.
-const delayAction = "Run fewer goroutines or workers that compute there, or raise the CPU limit. Otherwise use longer leases, or set NonVoter on nodes that compute."
+const delayAction = "Run fewer goroutines or workers that compute there, or raise the CPU limit. " +
+	"Otherwise use longer leases, or set NonVoter on nodes that compute."
 
 // CheckDelay is the Check of the findings about scheduling delay.
 const CheckDelay = "scheduling_delay"

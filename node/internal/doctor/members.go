@@ -20,7 +20,8 @@ func (e *examination) checkMembers() {
 
 	if volatile := e.Names(func(m Member) bool { return m.Votes() && m.Note.NoDir }); len(volatile) > 0 && len(e.backupViews()) == 0 {
 		e.report(Warning, "no_data_directory",
-			"Give the voters a data directory (Dir, or --dir) or a backup store (Backups, or --backup-dir), unless the data is disposable.",
+			"Give the voters a data directory (Dir, or --dir) or a backup store (Backups, or --backup-dir), "+
+				"unless the data is disposable.",
 			"%s voting without a data directory. If a majority of the voters restarts at once, all data is lost.", namesAre(volatile))
 	}
 

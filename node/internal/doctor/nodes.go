@@ -28,11 +28,13 @@ func (e *examination) checkNodes() {
 			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, sensitive(v.Err))
 		case v.Raft.DiskFull:
 			e.report(Error, "disk_full",
-				"Free space there, or raise the quota. Leave the files in its data directory alone. The node continues by itself, and nothing is lost.",
+				"Free space there, or raise the quota. Leave the files in its data directory alone. "+
+					"The node continues by itself, and nothing is lost.",
 				"The disk of %s is full, so its writes wait%s.", v.name, strings.TrimSuffix(": "+v.Raft.StorageBlocked, ": "))
 		case v.Raft.StorageBlocked != "":
 			e.report(Error, "storage_blocked",
-				"Fix that cause, for example by raising the limit of open files or memory. The node continues by itself, and nothing is lost.",
+				"Fix that cause, for example by raising the limit of open files or memory. "+
+					"The node continues by itself, and nothing is lost.",
 				"A file operation of %s fails and is being retried: %s.", v.name, v.Raft.StorageBlocked)
 		case v.NotReady != "" && e.NoQuorum == nil:
 			e.report(Warning, "not_ready", "Do not stop another node until it is ready. Its log has more.",
@@ -41,8 +43,10 @@ func (e *examination) checkNodes() {
 
 		if v.AddressLost != "" {
 			e.report(Error, "address_lost",
-				"Check its network. If the address has changed permanently, restart it, after updating its Listen and Advertise if they name the old address.",
-				"The machine of %s no longer has the address that the node advertises, or reaches the cluster from a new one, so other nodes cannot dial it.",
+				"Check its network. If the address has changed permanently, "+
+					"restart it, after updating its Listen and Advertise if they name the old address.",
+				"The machine of %s no longer has the address that the node advertises, "+
+					"or reaches the cluster from a new one, so other nodes cannot dial it.",
 				v.name)
 		}
 		if v.DirLost != "" {
@@ -73,18 +77,23 @@ func (v *nodeView) stuckAtEntry() bool {
 // replicas, which has every committed entry, has just answered.
 func (e *examination) failedReplicaAdvice(v *nodeView) string {
 	const restart = "Fix the cause, and restart the node on the same directory: with the new build if the cause mentions a version."
-	const repeats = "This is a bug in clatter, and a restart will not help, because it applies the same log entry again. Keep the directory, and report the bug with the node's log. "
+	const repeats = "This is a bug in clatter, and a restart will not help, " +
+		"because it applies the same log entry again. " +
+		"Keep the directory, and report the bug with the node's log. "
 	switch stuck := v.stuckAtEntry(); {
 	case stuck && e.NoQuorum != nil:
-		return repeats + "A build that fixes it continues with all data. Until then, you can save everything before that entry for a new cluster; see 'clatter recover --help'."
+		return repeats + "A build that fixes it continues with all data. " +
+			"Until then, you can save everything before that entry for a new cluster; see 'clatter recover --help'."
 	case stuck:
 		return repeats + "The other voters have a quorum, so start the node with their build or with one that fixes the bug."
 	case strings.Contains(v.Err, "a bug in clatter"):
-		return "This is a bug in clatter. Keep the directory, report the bug with the node's log, and start a build that fixes it if a restart stops in the same way."
+		return "This is a bug in clatter. Keep the directory, report the bug with the node's log, " +
+			"and start a build that fixes it if a restart stops in the same way."
 	case e.NoQuorum != nil:
 		return restart + " Keep the directory: without a quorum it may hold the only copy of some writes."
 	case strings.Contains(v.Err, " is damaged at byte "), strings.Contains(v.Err, "truncated, or lost"):
-		return restart + " If it stops again, move the directory aside and start the node with an empty one, which is safe while the other voters have a quorum, as they do now."
+		return restart + " If it stops again, move the directory aside and start the node with an empty one, " +
+			"which is safe while the other voters have a quorum, as they do now."
 	}
 	return restart
 }
@@ -111,7 +120,8 @@ func (e *examination) checkAgreement() {
 	for _, v := range views {
 		if other := atIndex[v.Raft.Applied]; other != nil && other.Raft.Hash != v.Raft.Hash {
 			e.report(Error, "diverged",
-				"Save a backup, keep the data directories of all voters, and report this as a bug. If all other replicas agree with one of the two, stop the other.",
+				"Save a backup, keep the data directories of all voters, and report this as a bug. "+
+					"If all other replicas agree with one of the two, stop the other.",
 				"%s and %s have different states at log index %d.", other.name, v.name, v.Raft.Applied)
 		} else if v.Raft.Applied > 0 && v.Err == "" {
 			atIndex[v.Raft.Applied] = v

@@ -48,8 +48,8 @@ func (e *examination) checkOutboxes() {
 			if !sqltext.IsTableName(s.Table) { // an operator will paste it
 				s.Table = "TABLE"
 			}
-			action := fmt.Sprintf("Read the errors with 'SELECT id, queue, error FROM %s WHERE batch = -1', fix the cause, and retry with 'UPDATE %[1]s SET batch = 0 WHERE batch = -1'.",
-				s.Table)
+			action := fmt.Sprintf("Read the errors with 'SELECT id, queue, error FROM %s WHERE batch = -1', "+
+				"fix the cause, and retry with 'UPDATE %[1]s SET batch = 0 WHERE batch = -1'.", s.Table)
 			e.report(Warning, "outbox_parked", action, "Outbox %s has %s that could not be submitted.", name, display.Count(int(s.Parked), "parked row"))
 		}
 	}

@@ -53,7 +53,8 @@ func (e *examination) checkMissingPolicies(without, with []string) {
 	}
 	if others := slices.DeleteFunc(without, func(name string) bool { return slices.Contains(replicas, name) }); len(others) > 0 {
 		e.report(Warning, "policy_missing", action,
-			"%s running without the policy of %s. Where voters have a policy, such a node is no gateway and shares tasks only with voters.",
+			"%s running without the policy of %s. "+
+				"Where voters have a policy, such a node is no gateway and shares tasks only with voters.",
 			namesAre(others), someNames(with))
 	}
 }
@@ -70,7 +71,8 @@ func (e *examination) checkFiles() {
 	causes := slices.Sorted(maps.Keys(nodes))
 	for _, cause := range causes[:min(len(causes), maxRepeats)] {
 		e.report(Warning, "reload_failed",
-			"Correct the cause; the node reads the file again by itself. Do not restart it before that: a node does not start with a bad file.",
+			"Correct the cause; the node reads the file again by itself. "+
+				"Do not restart it before that: a node does not start with a bad file.",
 			"%s running with a %s", namesAre(nodes[cause]), cause)
 	}
 }

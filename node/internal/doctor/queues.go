@@ -110,7 +110,8 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 			"Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
 	case reason == workqueue.WaitSuspect:
 		e.reportOn(q.Name, Warning, "queue_backlog",
-			"The tasks start by themselves, one after another. Find out why the workers crashed, and make the program call Leave before it exits.",
+			"The tasks start by themselves, one after another. "+
+				"Find out why the workers crashed, and make the program call Leave before it exits.",
 			"%s %s", waits, first.Why)
 	case reason == workqueue.WaitAffinity:
 		e.reportOn(q.Name, Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
@@ -121,8 +122,8 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
 		action := "Raise that limit in the program or as 'clatter queues set --help' describes, or submit less."
 		if q.Overridden {
-			action = "If the reason for that limit has passed, raise it as 'clatter queues set --help' describes, or remove the overrides with " +
-				Command("queues reset", q.Name) + "."
+			action = "If the reason for that limit has passed, raise it as 'clatter queues set --help' describes, " +
+				"or remove the overrides with " + Command("queues reset", q.Name) + "."
 		}
 		e.reportOn(q.Name, Warning, "queue_backlog", action, "%s %s", waits, first.Why)
 	case b.pooled:

@@ -50,12 +50,13 @@ func (e *examination) checkQuorum() {
 			"The cluster has not bootstrapped.%s", says)
 	case led != "":
 		e.report(Error, "reachability",
-			e.unlessLate("Open the UDP ports of the voters to this machine, or use --addr tcp://HOST:PORT of a node that accepts TCP.",
-				e.lateVoters()...),
+			e.unlessLate("Open the UDP ports of the voters to this machine, "+
+				"or use --addr tcp://HOST:PORT of a node that accepts TCP.", e.lateVoters()...),
 			"The nodes have a leader, %s, but this command cannot reach it.", led)
 	case e.guessed && 2*len(lost) >= voters && len(lost) > 0:
 		e.report(Error, "quorum", e.lostVotersAdvice(),
-			"There is no quorum, so all calls wait: %s down or without a log. No voter or standby has answered, so other nodes may be the voters by now.%s",
+			"There is no quorum, so all calls wait: %s down or without a log. "+
+				"No voter or standby has answered, so other nodes may be the voters by now.%s",
 			namesAre(lost), says)
 	case 2*len(lost) >= voters && len(lost) > 0:
 		e.report(Error, "quorum", e.lostVotersAdvice(),
@@ -71,7 +72,9 @@ func (e *examination) checkQuorum() {
 		e.report(Error, "quorum", e.delayAdvice(e.lateVoters()), "No quorum has answered in time, although a majority of the voters is listed as alive.")
 	default:
 		e.report(Error, "quorum",
-			"Check that the voters are running and reach each other (over UDP, unless TCP is set to always), and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
+			"Check that the voters are running and reach each other (over UDP, unless TCP is set to always), "+
+				"and look at their disks and logs. If they have a policy, it must let each of them vote. "+
+				"A failure takes some seconds to show here.",
 			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
 	}
 }
@@ -83,7 +86,8 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	switch {
 	case 2*len(dead) > voters: // they cannot all be down, because there is a quorum
 		e.report(Warning, "voter_down",
-			"The node that this command asked is probably cut off. Check its network, and run this command with the address of another node.",
+			"The node that this command asked is probably cut off. "+
+				"Check its network, and run this command with the address of another node.",
 			"Of the voters, %s listed as down, although the cluster has a quorum.", namesAre(dead))
 	case len(dead) > 0:
 		var removals []string
@@ -96,7 +100,8 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	case len(down) > 0: // see checkRefusals
 	case len(e.Raft.Superseded) > 0:
 		e.report(Warning, "superseded",
-			"Wait a few seconds before you stop another node. If it lasts, check that the node has a data directory and can be dialed.",
+			"Wait a few seconds before you stop another node. "+
+				"If it lasts, check that the node has a data directory and can be dialed.",
 			"%s back without a log, and not yet restored as a voter or standby.", namesAre(e.Raft.Superseded))
 	case voters == 1:
 		e.report(Note, "redundancy", "For production, run three nodes that can vote.", "The cluster has one voter, so it tolerates no failure.")
@@ -130,10 +135,12 @@ func (e *examination) stalledVoters() []string {
 // lostVotersAdvice is for a majority of the voters that is down or has come back without a log.
 func (e *examination) lostVotersAdvice() string {
 	if slices.ContainsFunc(e.views, func(v *nodeView) bool { return strings.Contains(v.NotReady, "backup save --stale") }) {
-		return "Check the network first. This node keeps a state that a second cluster may lack, so if its voters cannot return, follow the finding about that cluster."
+		return "Check the network first. This node keeps a state that a second cluster may lack, " +
+			"so if its voters cannot return, follow the finding about that cluster."
 	}
 	if len(e.refusingAddrs())+len(e.refused) > 0 {
-		return "Start them with their data directories, and keep every directory. If they are running, they may be refused: compare their secret, certificates and cluster name."
+		return "Start them with their data directories, and keep every directory. " +
+			"If they are running, they may be refused: compare their secret, certificates and cluster name."
 	}
 	if late := e.lateVoters(); len(late) > 0 {
 		return "Start those that have stopped, and keep every data directory. If they are running: " + e.delayAdvice(late)
@@ -144,8 +151,8 @@ func (e *examination) lostVotersAdvice() string {
 			"Otherwise start them with their data directories."
 	}
 	if e.guessed {
-		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again." +
-			e.storeAdvice()
+		return "Start every stopped node with its data directory, or check the network if they are running. " +
+			"Keep every directory, and run this command again." + e.storeAdvice()
 	}
 	return "Start them with their data directories, or check the network if they are running. Keep every directory. " +
 		"Only if those are lost for good, see 'clatter recover --help'." + e.storeAdvice()
@@ -154,9 +161,10 @@ func (e *examination) lostVotersAdvice() string {
 func (e *examination) checkStandbys() {
 	if missing := e.Raft.MissingStandbys; len(missing) > 0 {
 		e.report(Warning, "standbys",
-			e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses, and upgrade them if they run an older build.",
-				missing...),
-			"The cluster lacks %s, so a failed voter may not be replaced: %s running and allowed to vote, but not following the log.",
+			e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses, "+
+				"and upgrade them if they run an older build.", missing...),
+			"The cluster lacks %s, so a failed voter may not be replaced: "+
+				"%s running and allowed to vote, but not following the log.",
 			display.Count(len(missing), "standby"), namesAre(missing))
 	}
 }

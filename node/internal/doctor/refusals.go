@@ -16,7 +16,8 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-const refusalAdvice = "Give all nodes the same secret, certificates and cluster name, and restart the one that differs on its data directory. Its log says what differs."
+const refusalAdvice = "Give all nodes the same secret, certificates and cluster name, " +
+	"and restart the one that differs on its data directory. Its log says what differs."
 
 const unknownDifference = "has another secret, certificate or cluster name"
 

@@ -27,7 +27,8 @@ func (e *examination) checkShards() {
 
 		if n := g.States[shard.Waiting]; n > 0 {
 			e.reportOn(g.Name, Warning, "shards_waiting",
-				"Start a node that runs the group, or check labels, MaxPerNode and drained nodes. If the group is retired, stop it on all nodes, and remove it with "+
+				"Start a node that runs the group, or check labels, MaxPerNode and drained nodes. "+
+					"If the group is retired, stop it on all nodes, and remove it with "+
 					Command("shards delete", g.Name)+".",
 				"Shard group %s has %s that no node has taken.", name, display.Count(n, "shard"))
 		}

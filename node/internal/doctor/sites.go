@@ -40,13 +40,16 @@ func (e *examination) checkSites() {
 				"Site %s is unreachable.", display.Quote(s.Name))
 		}
 	}
+
 	for _, m := range e.mirrors {
-		const action = "Check with 'clatter sites' that the site is reachable, that it has a quorum and exports the prefix, and that a node here runs the mirror."
+		const action = "Check with 'clatter sites' that the site is reachable, " +
+			"that it has a quorum and exports the prefix, and that a node here runs the mirror."
 		switch {
 		case m.Refused:
 			e.report(Error, "mirror_refused", "Restore a current backup in that site, or save the copy. To replace the copy with the site's present keys, run "+
 				Command("kv put", m.FollowKey(), "yes")+".",
-				"The mirror %s keeps its copy and is not updated, because site %s was bootstrapped again or rolled back, and may lack its data.",
+				"The mirror %s keeps its copy and is not updated, "+
+					"because site %s was bootstrapped again or rolled back, and may lack its data.",
 				display.Quote(m.To), display.Quote(m.Site))
 		case m.Stale() && !m.Heard.IsZero():
 			e.report(Warning, "mirror_stale", action,

@@ -48,7 +48,8 @@ func (e *examination) checkLostBranches(name string, s twophase.Status) {
 	for _, d := range s.Decided {
 		for _, part := range slices.Sorted(maps.Keys(d.Lost)) {
 			e.report(Warning, "twophase_lost",
-				"Compare the databases and repair the data. Then delete the key that 'clatter twophase' names, which also releases the transaction's tasks.",
+				"Compare the databases and repair the data. "+
+					"Then delete the key that 'clatter twophase' names, which also releases the transaction's tasks.",
 				"Transaction %s of the two-phase coordinator %s is committed, except for its branch at %s: %s.",
 				display.Name(d.Transaction), name, display.Quote(part), display.Text(d.Lost[part]))
 		}
@@ -61,23 +62,28 @@ func (e *examination) checkRecovery(name string, s twophase.Status) {
 			"The recoverer of the two-phase coordinator %s on %s cannot examine participant %s: %s.",
 			name, s.Recoverer, display.Quote(u.Participant), sensitive(u.Err))
 	}
+
 	for _, b := range s.Report.InDoubt {
 		switch {
 		case b.Foreign:
 			e.report(Warning, "twophase_foreign",
-				"Run 'clatter twophase', and make sure that no other cluster owns the branch. Then commit or roll it back in the database, as the other branches of its transaction were.",
+				"Run 'clatter twophase', and make sure that no other cluster owns the branch. "+
+					"Then commit or roll it back in the database, as the other branches of its transaction were.",
 				"Branch %s of the two-phase coordinator %s is in doubt at %s, and recovery leaves it to an operator.",
 				display.Name(string(b.ID)), name, display.Quote(b.Participant))
 		case b.State == twophase.StateUnknown:
 			e.report(Warning, "twophase_unknown",
-				"Check in the other databases whether the transaction has committed. Then commit the branch or roll it back to match.",
-				"Branch %s of the two-phase coordinator %s is prepared at %s, and its decision is no longer known. A failover may have brought it back.",
+				"Check in the other databases whether the transaction has committed. "+
+					"Then commit the branch or roll it back to match.",
+				"Branch %s of the two-phase coordinator %s is prepared at %s, and its decision is no longer known. "+
+					"A failover may have brought it back.",
 				display.Name(string(b.ID)), name, display.Quote(b.Participant))
 		case b.Err != "":
 			e.report(Warning, "twophase_in_doubt", "Fix that cause, and recovery finishes the branch by itself. 'clatter twophase' lists the branches.",
 				"A branch of the two-phase coordinator %s is in doubt at %s, and cannot be finished: %s.", name, display.Quote(b.Participant), sensitive(b.Err))
 		}
 	}
+
 	oldest := slices.IndexFunc(s.Decided, func(d twophase.Decided) bool { return len(d.Lost) == 0 })
 	if oldest >= 0 && e.now.Sub(s.Decided[oldest].At) > lateCommit {
 		e.report(Warning, "twophase_incomplete", "'clatter twophase' names its participants. Check that the recoverer has each of them and reaches it.",

@@ -48,7 +48,9 @@ func (m *Monitor) BeforeLoad(snapshotBytes int64) {
 	case p.Exceeded(snapshotBytes):
 		need := p.Need(sizing.RoomFor(snapshotBytes))
 		m.Log.Warn(sizing.StateTooLarge.String(), "snapshot_bytes", snapshotBytes, "memory", p.String(),
-			"advice", fmt.Sprintf("Keep the directories, and give each voter and standby at least %s of memory with GOMEMLIMIT=%s. A state of small records needs several times as much.",
+			"advice", fmt.Sprintf("Keep the directories, "+
+				"and give each voter and standby at least %s of memory with GOMEMLIMIT=%s. "+
+				"A state of small records needs several times as much.",
 				sizing.Format(need.Container), sizing.Format(need.GoLimit)))
 	case p.Exceeded(8 * snapshotBytes): // small records take far more memory than disk space
 		m.Log.Info("loading a snapshot; if the process is killed now, keep its directory and give it more memory",

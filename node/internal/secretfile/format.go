@@ -124,7 +124,8 @@ var ambiguousSecrets = []struct {
 	},
 	{
 		regexp.MustCompile(`^` + pemHeader),
-		"begins a PEM block, whose first line is public: use a line of random characters, such as the output of `openssl rand -hex 32`",
+		"begins a PEM block, whose first line is public: " +
+			"use a line of random characters, such as the output of `openssl rand -hex 32`",
 	},
 	{
 		regexp.MustCompile(`\s(#|(//|;)\s)`),

@@ -16,7 +16,8 @@ func (s *Set) Follow(files *conffile.Files, name string, log *slog.Logger, apply
 	return s.file.Follow(files, name, log, func(next content) error {
 		old, secrets := s.Current(), secretsIn(next.lines)
 		if last := next.lines[len(next.lines)-1]; cutOff(next.raw, last.secret, old) {
-			return fmt.Errorf("line %d ends in the middle of a current secret, as if the file was cut off: if it is complete, end it with a line break", last.number)
+			return fmt.Errorf("line %d ends in the middle of a current secret, "+
+				"as if the file was cut off: if it is complete, end it with a line break", last.number)
 		}
 		if slices.EqualFunc(secrets, old, bytes.Equal) {
 			return nil
@@ -28,7 +29,8 @@ func (s *Set) Follow(files *conffile.Files, name string, log *slog.Logger, apply
 		log := log.With("file", s.path)
 		warnOfSecrets(next.lines, log)
 		if !has(old, secrets[0]) {
-			log.Warn("the first secret of the file is new to this node: nodes that do not have it yet refuse this one; to rotate without an outage, add it as a second line on all nodes first")
+			log.Warn("the first secret of the file is new to this node: nodes that do not have it yet refuse this one; " +
+				"to rotate without an outage, add it as a second line on all nodes first")
 		}
 		log.Info("the secret file was reloaded", "secrets", len(secrets), "first_changed", !bytes.Equal(secrets[0], old[0]))
 		return nil

@@ -42,8 +42,8 @@ func ParseTokens(text string) (Tokens, error) {
 		}
 		if len(fields) != 2 || command.NameProblem(fields[0]) != "" || strings.ContainsAny(fields[0], `:=,"'`) || len(fields[1]) < minToken ||
 			strings.ContainsFunc(fields[1], func(r rune) bool { return r < ' ' || r == '"' || r == '\'' || r > '~' }) {
-			return nil, fmt.Errorf("line %d: write NAME TOKEN without quotes, with a token of at least %d ASCII characters, as from 'openssl rand -hex 16'",
-				i+1, minToken)
+			return nil, fmt.Errorf("line %d: write NAME TOKEN without quotes, "+
+				"with a token of at least %d ASCII characters, as from 'openssl rand -hex 16'", i+1, minToken)
 		}
 
 		sum := sha256.Sum256([]byte(fields[1]))

@@ -40,6 +40,7 @@ func (p Process) Advice(state, limit int64) string {
 	if problem == NoGoLimit || problem == LooseGoLimit {
 		return fmt.Sprintf("Set GOMEMLIMIT=%s.", Format(max(fit.GoLimit, p.Need(limit).GoLimit))) + ownNeeds
 	}
+
 	want := limit
 	if limit == 0 || state > limit {
 		want = RoomFor(state)
@@ -52,11 +53,14 @@ func (p Process) Advice(state, limit int64) string {
 	if fit.MemoryBytes == 0 || (limit != 0 && limit <= fit.MemoryBytes) {
 		return "Give " + grow + "." + ownNeeds
 	}
+
 	set := fmt.Sprintf("'%s', and use GOMEMLIMIT=%s.", SetCommand(fit.MemoryBytes), Format(fit.GoLimit))
 	if Fills(state, fit.MemoryBytes) {
-		return "Give " + grow +
-			". If you cannot add memory, let any backlog drain, because a limit that the data already exceeds also refuses the writes of task handlers. Then run " + set + ownNeeds
+		return "Give " + grow + ". If you cannot add memory, let any backlog drain, " +
+			"because a limit that the data already exceeds also refuses the writes of task handlers. Then run " +
+			set + ownNeeds
 	}
+
 	advice := "Run " + set
 	if want > fit.MemoryBytes {
 		advice += " To store more than that allows, give " + grow + "."
