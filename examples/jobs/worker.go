@@ -21,6 +21,7 @@ func (w worker) functions() []func(context.Context, *node.Node) error {
 	share := func(weight int) workqueue.Workers {
 		return workqueue.Workers{Pool: pool, Weight: weight, Use: []workqueue.Middleware{reportFinalFailures}}
 	}
+
 	return []func(context.Context, *node.Node) error{
 		func(ctx context.Context, n *node.Node) error {
 			emails, err := openEmails(n)
@@ -41,11 +42,13 @@ func (w worker) functions() []func(context.Context, *node.Node) error {
 			if err != nil {
 				return err
 			}
+
 			// Every worker registers the schedule, and each tick becomes one task.
 			err = summaries.Cron(ctx, "summary", workqueue.Every(time.Minute), func(tick time.Time) time.Time { return tick }, workqueue.RunOnce)
 			if err != nil {
 				return err
 			}
+
 			return summaries.Handle(ctx, func(ctx context.Context, _ *workqueue.Task[time.Time]) error { return summarize(ctx, n) }, share(1))
 		},
 	}

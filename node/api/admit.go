@@ -97,6 +97,7 @@ func (in *inbound) admit() error {
 	if in.rt.request == nil { // reflection is a stream of small requests
 		return nil
 	}
+
 	kind := strings.ToLower(in.r.Header.Get("Content-Type"))
 	read := in.readPlain
 	if strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+") {
@@ -110,10 +111,12 @@ func (in *inbound) admit() error {
 	if in.timed { // the call may wait for longer
 		_ = http.NewResponseController(in.w).SetReadDeadline(time.Time{})
 	}
+
 	isJSON := strings.Contains(kind, "json")
 	if field := inlineFields[in.rt.name]; isJSON && field != "" && bytes.Contains(message, []byte(`"`+field+`"`)) && in.h.keepsText(in.r.Context(), in.c) {
 		message = inlineAsText(message, field)
 	}
+
 	elements, err := countElements(in.rt, message, isJSON)
 	if err != nil {
 		return err
@@ -123,15 +126,18 @@ func (in *inbound) admit() error {
 		return err
 	}
 	in.buffer.release()
+
 	if len(message) > freeBytes && (len(envelope) == 0 || envelope[0] == 0) {
 		if err := in.decode(message, isJSON); err != nil {
 			return err
 		}
 		message = nil
 	}
+
 	if in.rt.class == waiting && size <= maxWaitingRequest { // it may wait for days, and the limit on streams bounds these
 		in.release()
 	}
+
 	if len(envelope) == envelopeBytes {
 		binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
 	}

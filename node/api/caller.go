@@ -45,6 +45,7 @@ var errCertificateExpired = refuse(errUnauthenticated, "the client certificate h
 func (h *Handler) identify(r *http.Request) (c *caller, err error) {
 	c = &caller{addr: r.RemoteAddr, arrived: time.Now(), task: r.Header.Get(taskHeader)}
 	local := isLocalRequest(r)
+
 	switch {
 	case r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil:
 		return c, refuse(errUnauthenticated, "web pages cannot call the API")
@@ -72,6 +73,7 @@ func (h *Handler) identify(r *http.Request) (c *caller, err error) {
 	if err != nil {
 		return c, refuse(errUnauthenticated, "%v", err)
 	}
+
 	if problem := command.NameProblem(c.Name); problem != "" {
 		return c, refuse(errUnauthenticated, "the caller's %s", problem)
 	}

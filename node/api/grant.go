@@ -95,6 +95,7 @@ func (s *callerSession) begin(ctx context.Context, req request) (*grantEntry, gr
 	if err != nil {
 		return nil, nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t, requestID := &s.grants, req.GetRequestId()
@@ -109,6 +110,7 @@ func (s *callerSession) begin(ctx context.Context, req request) (*grantEntry, gr
 		case ctx.Err() != nil:
 			return nil, nil, refuse(consensus.ErrUnknown, "an earlier request with this request_id is still waiting")
 		}
+
 		s.mu.Unlock()
 		select {
 		case <-e.decided:
@@ -116,9 +118,11 @@ func (s *callerSession) begin(ctx context.Context, req request) (*grantEntry, gr
 		}
 		s.mu.Lock()
 	}
+
 	if len(t.live) >= maxGrants {
 		return nil, nil, refuse(errCallerLimit, "the session has %d holds, tasks and registrations", maxGrants)
 	}
+
 	t.issued++
 	if t.live == nil {
 		t.live, t.byRequest = map[string]*grantEntry{}, map[string]*grantEntry{}

@@ -55,6 +55,7 @@ func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request
 	if err == nil {
 		err = codec.Unmarshal(body, req)
 	}
+
 	started := false
 	if err != nil {
 		err = connect.NewError(connect.CodeInvalidArgument, err)
@@ -64,6 +65,7 @@ func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request
 			if err != nil {
 				return err
 			}
+
 			if !started {
 				w.Header().Set("Content-Type", "application/x-ndjson")
 			}
@@ -72,6 +74,7 @@ func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request
 			return errors.Join(err, http.NewResponseController(w).Flush())
 		})
 	}
+
 	// These writes fail if the caller has gone.
 	if e, failed := errors.AsType[*connect.Error](err); failed && started {
 		_ = json.NewEncoder(w).Encode(map[string]map[string]string{"error": {"code": e.Code().String(), "reason": e.Meta().Get(reasonHeader), "message": e.Message()}})

@@ -49,6 +49,7 @@ func (h *Handler) lock(ctx context.Context, c *caller, req *pb.LockRequest) (res
 	}
 	ctx, stop := s.during(ctx)
 	defer stop()
+
 	opts := []lock.Option{lock.WithSession(s.cluster), lock.WithOwner(strings.TrimSpace(c.Name + " " + req.Label))}
 	limit := fromMillis(req.GetWaitMs())
 	if req.WaitMs != nil && limit == 0 {
@@ -58,6 +59,7 @@ func (h *Handler) lock(ctx context.Context, c *caller, req *pb.LockRequest) (res
 			defer stop()
 		}
 	}
+
 	req.WaitMs = nil // a repeat may wait for another time
 	err = h.waitWhile(ctx, s.locking, c, writing(permit.Lock, req.Name), limit, func(ctx context.Context) error {
 		res, err = acquireHold(ctx, c, s, req, func() (*hold, error) {
@@ -66,6 +68,7 @@ func (h *Handler) lock(ctx context.Context, c *caller, req *pb.LockRequest) (res
 			if req.Shared {
 				take = m.RLock
 			}
+
 			l, err := take(ctx, opts...)
 			if err != nil {
 				return nil, err

@@ -61,6 +61,7 @@ func (h *Handler) withQueue(name string, f func(*queue) error) error {
 			_ = p.Close() // it never fails
 		}
 	}()
+
 	q, err := workqueue.Open[payload](p, name, workqueue.Config{})
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 		return invalid("the listener of the API is nil")
 	}
 	defer func() { _ = l.Close() }() // the server has usually closed it
+
 	secure := config != nil && (h.cfg.Authenticate != nil || h.cfg.TokenFile != "" || config.ClientAuth >= tls.VerifyClientCertIfGiven || config.GetConfigForClient != nil)
 	if !secure && !isLocal(l.Addr()) {
 		return invalid("%s is not a loopback address, so the API needs TLS, and client certificates, TokenFile or Authenticate", l.Addr())
@@ -35,6 +36,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 		return invalid("the TLS configuration of the API has no ClientCAs, so it would accept certificates of any public authority")
 	}
 	defer certfile.Watch(&h.host.Files, "certificate", h.log, func() *tls.Config { return config })()
+
 	// Above the limits, so that a client is refused and does not queue its renewals behind its watches.
 	streams := 2 * (h.quotas.limits[ordinary] + h.quotas.limits[urgent] + h.quotas.limits[waiting])
 	server := &http.Server{
@@ -52,6 +54,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 	server.Protocols.SetHTTP2(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
 	defer func() { _ = server.Close() }() // its error is that of closing the listener
+
 	served := make(chan error, 1)
 	go func() {
 		if config == nil {
@@ -65,6 +68,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 		return fmt.Errorf("serve the API: %w", err)
 	case <-h.keeper.Closed():
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
 	_ = server.Shutdown(ctx) // all calls have ended, and this only lets their answers out

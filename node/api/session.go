@@ -102,6 +102,7 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 	if h.serving.Err() != nil {
 		return nil, errLeaving
 	}
+
 	if err := h.quotas.take(account{caller: c.Name}, sessions); err != nil {
 		return nil, err
 	}
@@ -110,12 +111,14 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 		h.quotas.release(account{caller: c.Name}, sessions)
 		return nil, err
 	}
+
 	s := &callerSession{h: h, id: h.name + "/" + rand.Text(), owner: c, cluster: cluster, closed: make(chan struct{}), heard: time.Now()}
 	s.expires = h.leaseEnd(s.heard, ttl)
 	s.ctx, s.end = context.WithCancelCause(context.Background())
 	s.locking, s.stopLocking = context.WithCancel(context.Background())
 	stopped := cluster.Running() // or an operator's close, or a restore, would free the holds at once
 	h.sessions.add(s)
+
 	h.keeper.Go(func(ctx context.Context) {
 		s.awaitEnd(ctx)
 		s.err = s.close(ctx)
@@ -124,6 +127,7 @@ func (h *Handler) openSession(ctx context.Context, c *caller, req *pb.OpenSessio
 		h.quotas.release(account{caller: c.Name}, sessions)
 		close(s.closed)
 	})
+
 	return s.describe(c), nil
 }
 

@@ -60,6 +60,7 @@ func forwardLeaders(ctx context.Context, e *election.Election, send func(*pb.Lea
 	defer observer.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	changes := make(chan *pb.Leader)
 	observer.Go(func() {
 		cancel(forward(ctx, e.Observe(ctx), leaderOf, func(l *pb.Leader) error {
@@ -70,6 +71,7 @@ func forwardLeaders(ctx context.Context, e *election.Election, send func(*pb.Lea
 			return nil
 		}))
 	})
+
 	var last sentLeader
 	var idle <-chan time.Time
 	for {
@@ -82,10 +84,12 @@ func forwardLeaders(ctx context.Context, e *election.Election, send func(*pb.Lea
 		case <-idle:
 			next = last.confirm(ctx, e)
 		}
+
 		if next == nil {
 			idle = time.After(time.Second)
 			continue
 		}
+
 		if err := send(next); err != nil {
 			return err
 		}

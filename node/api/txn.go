@@ -49,6 +49,7 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 			return nil, err
 		}
 	}
+
 	first := accesses[0].Name
 	sum, err := requestDigest(req)
 	if err != nil {
@@ -59,6 +60,7 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 	if once.Key != "" { // requestDigest has checked the ID
 		once.Digest = sum[:]
 	}
+
 	unbound := h.bindSessions(c, req, txn)
 	if unbound != nil {
 		if once.Key == "" || errors.Is(unbound, consensus.ErrInvalid) {
@@ -67,6 +69,7 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 		// An earlier copy may have succeeded. This transaction returns its result, and otherwise fails.
 		txn = &command.Txn{Checks: []command.Check{{Key: first, Rev: 0}, {Key: first, Rev: 1}}}
 	}
+
 	s, err := h.keeper.Default(ctx)
 	if err != nil {
 		return nil, err
@@ -75,6 +78,7 @@ func (h *Handler) txn(ctx context.Context, c *caller, req *pb.TxnRequest) (*pb.W
 	if err != nil {
 		return nil, err
 	}
+
 	if unbound != nil && res.Code == command.Conflict {
 		return nil, unbound
 	}
@@ -86,6 +90,7 @@ func buildTxn(req *pb.TxnRequest) (txn *command.Txn, accesses []permit.Access, e
 	if len(req.Writes)+len(req.Checks) == 0 || max(len(req.Writes), len(req.Checks), len(req.Guards)) > kv.MaxOps {
 		return nil, nil, invalid("a transaction needs a write or a check, and has at most %d writes, checks and guards each", kv.MaxOps)
 	}
+
 	txn = new(command.Txn)
 	for _, w := range req.Writes {
 		op := command.KeyOp{Kind: command.KeyPut, Key: w.Key, Value: w.Value, TTL: uint64(fromMillis(w.TtlMs))}
@@ -100,6 +105,7 @@ func buildTxn(req *pb.TxnRequest) (txn *command.Txn, accesses []permit.Access, e
 		}
 		txn.Ops, accesses = append(txn.Ops, op), append(accesses, writing(permit.Key, w.Key))
 	}
+
 	for _, check := range req.Checks {
 		if check.Key == "" || len(check.Key) > kv.MaxKey {
 			return nil, nil, invalid("a key has 1 to %d bytes, not %d", kv.MaxKey, len(check.Key))
@@ -107,6 +113,7 @@ func buildTxn(req *pb.TxnRequest) (txn *command.Txn, accesses []permit.Access, e
 		txn.Checks = append(txn.Checks, command.Check{Key: check.Key, Rev: command.Rev(check.Revision)})
 		accesses = append(accesses, reading(permit.Key, check.Key))
 	}
+
 	if problem := txn.Problem(version.Newest); problem != "" {
 		return nil, nil, invalid("%s", problem)
 	}

@@ -100,10 +100,12 @@ func (h *Handler) readSnapshot(ctx context.Context, prefix string, exact bool, s
 		}
 		defer turn.release()
 	}
+
 	first := command.Query{Kind: command.QueryScan, Name: prefix, Limit: 1000}
 	if exact {
 		first.Limit = 1 // a key sorts before all others that begin with it
 	}
+
 	for q, all := first, new(snapshot); ; {
 		res, err := h.keeper.Query(ctx, &q)
 		if err == nil && res.Code == command.Compacted { // the changes since the last page are forgotten
@@ -113,12 +115,14 @@ func (h *Handler) readSnapshot(ctx context.Context, prefix string, exact bool, s
 		if err != nil || res.Code != command.OK {
 			return nil, 0, cmp.Or(err, session.Refused("refused", res))
 		}
+
 		after, more, err := all.keys.Add(res.Body)
 		size += len(res.Body)
 		if err != nil || !more || exact {
 			all.rev = kv.Rev(res.Rev)
 			return all, size, err
 		}
+
 		if size > s.held && !s.try(size) {
 			return nil, 2 * size, nil
 		}

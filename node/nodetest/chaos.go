@@ -55,17 +55,20 @@ func (c *Cluster) Chaos(s Schedule, service Service) {
 		c.t.Fatalf("nodetest: %v", err)
 	}
 	c.requireStateSurvives(s.Kinds)
+
 	r := &chaosRun{Cluster: c, service: service, services: make([]runningService, len(c.nodes))}
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
 			c.t.Logf("nodetest: faults of seed %d:\n%s", s.Seed, strings.Join(r.log, "\n"))
 		}
 	})
+
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
 	for i := range c.nodes {
 		r.start(ctx, i)
 	}
+
 	began := time.Now()
 	for _, f := range faults {
 		time.Sleep(f.After)
@@ -75,6 +78,7 @@ func (c *Cluster) Chaos(s Schedule, service Service) {
 		r.log = append(r.log, fmt.Sprintf("%9v  %v", time.Since(began).Round(time.Millisecond), f))
 		r.inject(ctx, f)
 	}
+
 	r.settle(ctx)
 	time.Sleep(cmp.Or(s.MaxGap, defaultMaxGap)) // the service is seen to work again
 	r.stop(c.all()...)
@@ -162,6 +166,7 @@ func (r *chaosRun) inject(ctx context.Context, f Fault) {
 	r.t.Helper()
 	i := f.Nodes[0]
 	rest := slices.DeleteFunc(r.all(), func(j int) bool { return slices.Contains(f.Nodes, j) })
+
 	switch f.Kind {
 	case FaultKillLeader, FaultCrash, FaultCrashAll:
 		for _, j := range f.Nodes {
@@ -169,13 +174,16 @@ func (r *chaosRun) inject(ctx context.Context, f Fault) {
 		}
 		r.Crash(f.Nodes...)
 		r.restartAfter(ctx, f)
+
 	case FaultLeave:
 		r.leave(ctx, i)
 		r.restartAfter(ctx, f)
+
 	case FaultPartition:
 		r.Partition(f.Nodes, rest)
 		time.Sleep(f.Length)
 		r.Heal()
+
 	case FaultOneWay:
 		for _, from := range f.Nodes {
 			for _, to := range rest {
@@ -184,14 +192,17 @@ func (r *chaosRun) inject(ctx context.Context, f Fault) {
 		}
 		time.Sleep(f.Length)
 		r.Heal()
+
 	case FaultDelay:
 		r.degrade(i, f.Delay, 0)
 		time.Sleep(f.Length)
 		r.degrade(i, 0, 0)
+
 	case FaultLoss:
 		r.degrade(i, 0, lossRate)
 		time.Sleep(f.Length)
 		r.degrade(i, 0, 0)
+
 	case FaultPause:
 		r.Pause(i, f.Length)
 		time.Sleep(f.Length)

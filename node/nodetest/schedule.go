@@ -100,6 +100,7 @@ func (s Schedule) Plan(nodes int) ([]Fault, error) {
 	if min(s.MaxLength, s.MaxGap) < time.Millisecond { // also a number without a unit
 		return nil, fmt.Errorf("schedule: MaxLength is %v and MaxGap is %v: each must be at least 1ms", s.MaxLength, s.MaxGap)
 	}
+
 	kinds := slices.Clone(s.Kinds)
 	if len(kinds) == 0 {
 		kinds = slices.Clone(defaultKinds)
@@ -109,14 +110,17 @@ func (s Schedule) Plan(nodes int) ([]Fault, error) {
 			return nil, fmt.Errorf("schedule: unknown fault kind %q: use one of %q", k, AllFaultKinds())
 		}
 	}
+
 	rng := rand.New(rand.NewPCG(s.Seed, 0))
 	upTo := func(limit time.Duration) time.Duration { return 1 + time.Duration(rng.Int64N(int64(limit))) }
 	different := len(slices.Compact(slices.Sorted(slices.Values(kinds))))
 	faults := make([]Fault, cmp.Or(s.Faults, max(defaultFaults, different)))
+
 	for i := range faults {
 		if i%len(kinds) == 0 {
 			rng.Shuffle(len(kinds), func(a, b int) { kinds[a], kinds[b] = kinds[b], kinds[a] })
 		}
+
 		f := Fault{Kind: kinds[i%len(kinds)], After: upTo(s.MaxGap), Length: upTo(s.MaxLength)}
 		switch f.Kind {
 		case FaultPartition:

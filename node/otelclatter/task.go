@@ -65,11 +65,13 @@ func (o *observer) submit(ctx context.Context, t observe.Task) (context.Context,
 func (o *observer) attempt(ctx context.Context, t observe.Task) (context.Context, func(error)) {
 	began := time.Now()
 	delay, labels := max(began.Sub(t.Submitted), 0), o.queues.of(t.Queue)
+
 	// A span in the context of Handle is no parent: all tasks would be one endless trace.
 	if trace.SpanContextFromContext(ctx).IsValid() {
 		ctx = withoutSpan(ctx)
 	}
 	ctx = o.propagation().Extract(ctx, propagation.MapCarrier(t.Carry))
+
 	opts := append(make([]trace.SpanStartOption, 0, 4), consumer, messaging("process", t.Queue))
 	if send := trace.SpanContextFromContext(ctx); send.IsValid() {
 		opts = append(opts, trace.WithLinks(trace.Link{SpanContext: send}))
@@ -77,6 +79,7 @@ func (o *observer) attempt(ctx context.Context, t observe.Task) (context.Context
 	if t.Attempt > 1 || delay > sameTrace {
 		opts = append(opts, trace.WithNewRoot())
 	}
+
 	ctx, span := o.tracer.Start(ctx, "process "+t.Queue, opts...)
 	if span.IsRecording() {
 		span.SetAttributes(semconv.MessagingMessageIDKey.String(t.ID), attemptKey.Int(t.Attempt), stolenKey.Bool(t.Stolen), nodeKey.String(t.Node))
@@ -84,6 +87,7 @@ func (o *observer) attempt(ctx context.Context, t observe.Task) (context.Context
 	if t.Attempt == 1 {
 		o.delays.Record(ctx, delay.Seconds(), labels...)
 	}
+
 	return ctx, func(err error) {
 		defer func() { end(span, err, "") }() // the methods of a handler's error may panic
 		o.runs.Record(ctx, time.Since(began).Seconds(), labels...)

@@ -163,10 +163,12 @@ func (p *prober) probeWithin(life context.Context, limit time.Duration) string {
 			return fmt.Sprintf("the probe has not returned after its timeout of %v", p.Timeout)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(life, limit)
 	defer cancel()
 	timeout := time.NewTimer(limit) // also after life has ended, so that Close waits for the probe
 	defer timeout.Stop()
+
 	result := make(chan string, 1)
 	p.running = result
 	go func() {
@@ -177,12 +179,14 @@ func (p *prober) probeWithin(life context.Context, limit time.Duration) string {
 			}
 			result <- shortReason(reason)
 		}()
+
 		if err := p.Probe(ctx); err != nil {
 			reason = cmp.Or(err.Error(), "the probe failed")
 		} else {
 			reason = ""
 		}
 	}()
+
 	select {
 	case reason := <-result:
 		p.running = nil

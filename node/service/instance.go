@@ -83,10 +83,12 @@ func (in *Instance) normalize(ownIP string) (err error) {
 	if in.WANAddr, err = normalAddr("WANAddr", cmp.Or(in.WANAddr, in.Addr), ownIP); err != nil {
 		return err
 	}
+
 	in.Weight = cmp.Or(in.Weight, 1)
 	if in.Weight < 0 || in.Weight > MaxWeight {
 		return invalid("Weight is %d: use 1 to %d", in.Weight, MaxWeight)
 	}
+
 	var tags []string
 	for _, tag := range in.Tags {
 		tag = normalTag(tag)
@@ -101,6 +103,7 @@ func (in *Instance) normalize(ownIP string) (err error) {
 		}
 	}
 	in.Tags = tags
+
 	for k, v := range in.Meta {
 		if !utf8.ValidString(k) || !utf8.ValidString(v) {
 			return invalid("Meta[%s] is not UTF-8 text", display.Quote(k))
@@ -130,6 +133,7 @@ func normalAddr(field, addr, ownIP string) (string, error) {
 	bad := func(advice string) (string, error) {
 		return "", invalid("%s is %s: %s", field, display.Quote(addr), advice)
 	}
+
 	if strings.Contains(addr, "/") {
 		return bad("use host:port, without a scheme or a path")
 	}
@@ -141,6 +145,7 @@ func normalAddr(field, addr, ownIP string) (string, error) {
 	if err != nil || port == 0 {
 		return bad("use a port from 1 to 65535")
 	}
+
 	ip, err := netip.ParseAddr(host)
 	switch {
 	case host == "" || ip.Unmap().IsUnspecified():
@@ -158,6 +163,7 @@ func normalAddr(field, addr, ownIP string) (string, error) {
 			return bad("the host is neither an IP address nor a DNS name")
 		}
 	}
+
 	return net.JoinHostPort(host, strconv.FormatUint(port, 10)), nil
 }
 

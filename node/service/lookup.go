@@ -144,11 +144,13 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 		}
 		again := time.NewTicker(interval)
 		defer again.Stop()
+
 		// After the end of its context, a read only says whether the cluster is in reach.
 		unserved := func(ended context.Context) error {
 			_, err := c.keys.Get(ended, normalTag(name)+"/")
 			return err
 		}
+
 		var last selection
 		for first := true; ; first = false {
 			found, s, err := c.lookup(ctx, name, opts)
@@ -159,11 +161,13 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 				yield(nil, fmt.Errorf("watch service %s: %w", display.Quote(name), outcome.EndStream(ctx, err, unserved)))
 				return
 			}
+
 			c.keep(normalTag(name))
 			if (first || !found.equal(last)) && !yield(found.instances(), nil) {
 				return
 			}
 			last = found
+
 			select {
 			case <-s.replaced:
 			case <-again.C:

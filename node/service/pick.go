@@ -68,6 +68,7 @@ func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts
 				timedOut.add(in)
 			}
 		}
+
 		if len(rest.candidates) == 0 {
 			rest = timedOut
 		}
@@ -78,9 +79,11 @@ func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts
 			chosen, remote = t.choose(), isRemote
 		}
 	}
+
 	if chosen != nil {
 		return chosen, remote, nil
 	}
+
 	err = s.noInstance(opts)
 	if len(missed) > 0 {
 		c.logSkipped(ctx, name, missed)

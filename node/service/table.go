@@ -155,11 +155,13 @@ func (c *Catalog) watch(t *table, changes func(func(kv.Change, error) bool), loa
 		if err != nil {
 			return err
 		}
+
 		key := change.Entry.Key
 		var e *entry
 		if change.Kind == kv.Init || change.Kind == kv.Put {
 			e = c.entryOf(t, change.Entry)
 		}
+
 		t.mu.Lock()
 		switch {
 		case change.Kind == kv.Init && e != nil:
@@ -207,15 +209,18 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 	defer idle.Stop()
 	lastUse := time.Now()
 	var sweep <-chan time.Time
+
 	for {
 		select {
 		case <-ctx.Done():
 			return
+
 		case <-t.denied:
 			if s := t.current.Load(); s != nil {
 				close(s.replaced)
 			}
 			return
+
 		case <-idle.C:
 			used := t.used.Swap(false)
 			if used {
@@ -224,12 +229,15 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 			if c.dropUnless(t, used || (t.known.Load() && time.Since(lastUse) < idleAfter)) {
 				return
 			}
+
 		case <-t.evict:
 			if c.dropUnless(t, t.known.Load()) {
 				return
 			}
+
 		case <-sweep:
 			t.outdated.Notify()
+
 		case <-t.outdated:
 			t.mu.Lock()
 			if next := t.sweep(&c.gossip); next > 0 {
@@ -240,6 +248,7 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 			if entries == nil {
 				continue
 			}
+
 			if len(entries) > 0 || t.name == allServices {
 				t.known.Store(true)
 			} else if t.current.Load() == nil {
@@ -274,6 +283,7 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 		s.names = slices.Sorted(maps.Keys(names))
 		return s
 	}
+
 	drained, registered := drains(entries)
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[key]
@@ -281,6 +291,7 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 		if e.Node == drainNode && registered[e.Addr] {
 			continue
 		}
+
 		in := &candidate{e.Instance, e.value, e.load}
 		in.Site = c.cfg.Site
 		if reason := cmp.Or(drained[e.Addr], c.gossip.veto(&e.record)); reason != "" {
@@ -290,6 +301,7 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 		if !in.Healthy {
 			continue
 		}
+
 		s.healthy.add(in, c.self.Zone)
 		for _, tag := range in.Tags {
 			if s.tagged[tag] == nil {

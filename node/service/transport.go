@@ -121,6 +121,7 @@ func (t *transport) nextFor(req *http.Request) (http.RoundTripper, error) {
 	if !ok {
 		return t.next, nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	direct := t.direct[serverName]
@@ -132,6 +133,7 @@ func (t *transport) nextFor(req *http.Request) (http.RoundTripper, error) {
 			other.CloseIdleConnections() // its running requests continue
 			delete(t.direct, name)
 		}
+
 		direct = base.Clone()
 		direct.Proxy = nil
 		// The copy offers HTTP/2 if base does, but with a TLSClientConfig it speaks it only if forced.

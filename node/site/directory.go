@@ -115,6 +115,7 @@ func (d *directory) poll(gateway string) {
 				return slices.ContainsFunc(r.Sites, func(s siteReport) bool { return s.Name == site })
 			})
 		}
+
 		d.mu.Lock()
 		first := errors.Is(d.polled[gateway], errNotAsked)
 		d.polled[gateway] = err
@@ -127,6 +128,7 @@ func (d *directory) poll(gateway string) {
 			d.paths.drop(gateway, nil)
 		}
 		d.mu.Unlock()
+
 		if first {
 			d.publish()
 		}

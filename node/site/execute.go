@@ -114,9 +114,11 @@ func (x *executor) handle(f frame) error {
 	if f.id == 0 {
 		return invalid("a frame of type %d has no id", f.kind)
 	}
+
 	x.mu.Lock()
 	j := x.running[f.id]
 	x.mu.Unlock()
+
 	switch f.kind {
 	case frameDo, frameQuery, frameWatch:
 		if j != nil {
@@ -129,19 +131,24 @@ func (x *executor) handle(f frame) error {
 		if err := x.start(f); err != nil {
 			x.fail(f.id, err)
 		}
+
 	case frameCancel:
 		if j != nil {
 			j.cancel()
 		}
+
 	case frameCredit:
 		if j != nil {
 			j.consumed.Add(f.args[0])
 			j.credited.Notify()
 		}
+
 	case frameRoute:
 		return x.route(command.SessionID(f.id))
+
 	case frameUnroute:
 		x.unroute(command.SessionID(f.id))
+
 	default:
 		return invalid("a caller sent a frame of type %d", f.kind)
 	}
@@ -160,11 +167,13 @@ func (x *executor) start(f frame) error {
 	if err != nil {
 		return err
 	}
+
 	release, err := x.reserve(f, r)
 	if err != nil {
 		g.stats.overloaded.Add(1)
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(x.ctx)
 	j := &job{cancel: cancel}
 	if f.kind == frameWatch {
@@ -174,6 +183,7 @@ func (x *executor) start(f frame) error {
 	x.running[f.id] = j
 	x.mu.Unlock()
 	g.stats.executed.Add(1)
+
 	x.tasks.Go(func() {
 		var err error
 		switch f.kind {
@@ -187,6 +197,7 @@ func (x *executor) start(f frame) error {
 		if err != nil && ctx.Err() == nil {
 			x.fail(f.id, err)
 		}
+
 		cancel()
 		release()
 		x.mu.Lock()
@@ -217,6 +228,7 @@ func (x *executor) reserve(f frame, r *request) (release func(), err error) {
 			x.watches--
 		}, nil
 	}
+
 	weight, limit := int64(len(f.body)+max(requestWeight, r.listBytes())), int64(maxPending)
 	if r.cmd.Op.Urgent() { // load must not cost a caller its sessions, or keep it from unlocking
 		limit *= 4
@@ -258,6 +270,7 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 		x.answer(ctx, f.id, command.Result{Code: command.NoSession})
 		return nil
 	}
+
 	cmd := r.cmd
 	cmd.Headroom = command.NoHeadroom // it is reserved for the work and the operators of this site
 	if r.Opens {
@@ -270,6 +283,7 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 	if cmd.Waited > 0 { // the client adds its own wait, and knows whether the cluster reads the field
 		ctx, cmd.Waited = callctx.WithIssueTime(ctx, time.Now().Add(-time.Duration(min(cmd.Waited, 1<<62)))), 0
 	}
+
 	res, err := x.cluster.Do(ctx, cmd)
 	if err != nil {
 		return err
@@ -277,6 +291,7 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 	if r.Opens && res.Code == command.OK {
 		x.remember(command.SessionID(res.N))
 	}
+
 	x.answer(ctx, f.id, *permit.Redact(&res, func(name string) bool { return under(x.g.cfg.Export.Write, name) }))
 	return nil
 }
@@ -288,6 +303,7 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 	case <-ctx.Done():
 		return nil
 	}
+
 	pool := x.own
 	select {
 	case x.own <- struct{}{}:
@@ -297,9 +313,11 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 		return nil
 	}
 	defer func() { <-pool }()
+
 	if _, err := x.checkSessions(ctx, r); err != nil {
 		return err
 	}
+
 	res, err := x.cluster.QueryStale(ctx, &r.query, consensus.Staleness{MaxAge: time.Duration(f.args[0]), AtLeast: command.Rev(f.args[1])})
 	if err == nil && filter && res.Code == command.OK {
 		res.Body, err = x.g.cfg.Export.filterPage(res.Body)
@@ -309,6 +327,7 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 		status, err = x.g.node.Status(ctx)
 		res.Token = command.Token(status.Term)
 	}
+
 	if err == nil {
 		x.answer(ctx, f.id, res)
 	}

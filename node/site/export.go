@@ -78,6 +78,7 @@ func (e *Export) check(site string, r *permit.Request) (filter bool, err error) 
 	refuse := func(format string, args ...any) (bool, error) {
 		return false, fmt.Errorf("%w by site %s: %s", ErrNotExported, site, fmt.Sprintf(format, args...))
 	}
+
 	switch {
 	case r.Op == command.OpQueue:
 		return refuse("only its own nodes can set a queue's limits and retention: open the queue with a zero Config")
@@ -86,6 +87,7 @@ func (e *Export) check(site string, r *permit.Request) (filter bool, err error) 
 	case r.Releases: // a hold must be able to end, also through a gateway that exports less
 		return false, nil
 	}
+
 	for _, a := range r.Accesses {
 		allowed, field := e.allows(a)
 		switch {

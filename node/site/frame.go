@@ -242,6 +242,7 @@ func (o *outbox) push(f frame) bool {
 func (o *outbox) run(ctx context.Context, c conn) {
 	stalled := time.AfterFunc(writeTimeout, c.Cancel)
 	stalled.Stop()
+
 	var batch []byte
 	for last := false; !last; {
 		select {
@@ -250,6 +251,7 @@ func (o *outbox) run(ctx context.Context, c conn) {
 		case <-ctx.Done():
 			last = true
 		}
+
 		if cap(batch) > 64<<10 {
 			batch = nil
 		}
@@ -263,6 +265,7 @@ func (o *outbox) run(ctx context.Context, c conn) {
 		if len(batch) == 0 {
 			continue
 		}
+
 		stalled.Reset(writeTimeout)
 		err := c.WriteFrames(batch)
 		stalled.Stop()

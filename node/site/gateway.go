@@ -206,9 +206,11 @@ func (g *gateway) register(catalog *service.Catalog) error {
 		}
 		return err
 	}
+
 	if err := check(func(string) bool { return true }); err != nil {
 		return err
 	}
+
 	self := service.Instance{Name: GatewayService, Addr: g.node.Addr(), WANAddr: g.wan.Self().Addr.String(), Meta: map[string]string{"site": g.cfg.Site}}
 	_, err := catalog.Register(g.ctx, self)
 	retry := wait.Backoff{First: time.Second, Max: maxFullPause}
@@ -218,6 +220,7 @@ func (g *gateway) register(catalog *service.Catalog) error {
 	if err != nil {
 		return err
 	}
+
 	return check(func(other string) bool { return other < g.node.Name() })
 }
 

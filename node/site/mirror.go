@@ -138,6 +138,7 @@ func (m *mirror) run(ctx context.Context) error {
 		return err
 	}
 	defer m.remote.client.dir.host.Hooks.Metrics.Attach(m.metrics)()
+
 	genesis, err := m.remote.genesis(ctx) // the Remote keeps to the cluster that answers here
 	if err != nil {
 		return err
@@ -148,6 +149,7 @@ func (m *mirror) run(ctx context.Context) error {
 	if err := m.checkCycle(ctx); err != nil {
 		return err
 	}
+
 	for c := m.cursor.Load(); ; c = m.cursor.Load() {
 		if !c.Synced || c.Refused || c.Genesis != genesis {
 			if err := m.repair(ctx); err != nil {
@@ -157,6 +159,7 @@ func (m *mirror) run(ctx context.Context) error {
 				return err
 			}
 		}
+
 		err := m.follow(ctx)
 		if errors.Is(err, errLongKey) { // the source may delete the key, but its history would keep it
 			return errors.Join(err, m.markUnsynced(ctx))
@@ -188,6 +191,7 @@ func (m *mirror) load(ctx context.Context) error {
 			return c.inTheWay()
 		}
 	}
+
 	for i := range len(m.to) - 1 { // the mirrors above this one, as far as the node may read them
 		if m.to[i] != '/' {
 			continue
@@ -200,12 +204,14 @@ func (m *mirror) load(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for e, err := range m.local.Scan(ctx, m.to) {
 		if err != nil {
 			return err
 		}
 		return invalid("the local prefix has keys that a mirror would delete, such as %s: use an empty one", display.Quote(e.Key))
 	}
+
 	m.cursor.Store(&cursor{MirrorInfo: MirrorInfo{Site: m.remote.Name(), From: m.from, To: m.to}})
 	return nil
 }
@@ -239,6 +245,7 @@ func (m *mirror) checkOwnSite(ctx context.Context) error {
 	case overlap(m.from, MirrorPrefix):
 		return invalid("this is the node's own site, so the source must not include %s: the mirror would copy its own status", MirrorPrefix)
 	}
+
 	var others []cursor
 	for c, err := range cursors(ctx, m.local, "") {
 		if err != nil {
@@ -248,6 +255,7 @@ func (m *mirror) checkOwnSite(ctx context.Context) error {
 			others = append(others, c)
 		}
 	}
+
 	for reached := []string{m.to}; len(reached) > 0; reached = reached[1:] {
 		for _, c := range others {
 			switch {

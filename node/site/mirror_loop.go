@@ -44,6 +44,7 @@ func findLoop(home string, own feed, feedsOf func(site string) []feed) []string 
 		site, prefix string
 		passes       int
 	}
+
 	feeds := map[string][]feed{}
 	queue := []origin{{own.Site, own.From, 1}}
 	via := map[origin][]string{queue[0]: {own.Site}}
@@ -52,16 +53,19 @@ func findLoop(home string, own feed, feedsOf func(site string) []feed) []string 
 		if at.passes == loopPasses {
 			return via[at]
 		}
+
 		if _, asked := feeds[at.site]; !asked {
 			feeds[at.site] = feedsOf(at.site)
 			if at.site == home {
 				feeds[home] = append(feeds[home], own)
 			}
 		}
+
 		for _, f := range feeds[at.site] {
 			if !overlap(f.To, at.prefix) {
 				continue
 			}
+
 			next := origin{f.Site, f.From + at.prefix[min(len(f.To), len(at.prefix)):], at.passes}
 			if at.site == home && f == own {
 				next.passes++
@@ -69,6 +73,7 @@ func findLoop(home string, own feed, feedsOf func(site string) []feed) []string 
 			if via[next] != nil || len(next.prefix) > maxName {
 				continue
 			}
+
 			queue, via[next] = append(queue, next), via[at]
 			if !slices.Contains(via[at], f.Site) {
 				via[next] = append(slices.Clip(via[at]), f.Site)
@@ -83,6 +88,7 @@ func (g *gateway) answerLoop(ctx context.Context, _ transport.Peer, req []byte) 
 		return nil, errStopped
 	}
 	defer g.tasks.Done()
+
 	var own feed
 	if err := errors.Join(g.lacksPolicy(), wire.Unmarshal(req, &own)); err != nil {
 		return nil, err
@@ -93,9 +99,11 @@ func (g *gateway) answerLoop(ctx context.Context, _ transport.Peer, req []byte) 
 			return nil, denied
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
+
 	var incomplete error
 	loop := findLoop(g.cfg.Site, own, func(site string) []feed {
 		feeds, err := g.feedsOf(ctx, site)
@@ -104,6 +112,7 @@ func (g *gateway) answerLoop(ctx context.Context, _ transport.Peer, req []byte) 
 		}
 		return feeds
 	})
+
 	if loop == nil && incomplete != nil {
 		return nil, incomplete
 	}

@@ -76,10 +76,12 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	if c.Rev != 0 { // the revisions of the deletions since then are unknown
 		d.last.Any = counterOf(d.rev)
 	}
+
 	for e, err := range m.local.Scan(ctx, m.to) {
 		if err != nil {
 			return nil, err
 		}
+
 		key := e.Key[len(m.to):]
 		d.local[key] = len(key) + len(e.Value)
 		theirs, exists := source[key]
@@ -88,6 +90,7 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 			d.add(edit{key: key, delete: true})
 			continue
 		}
+
 		equal := bytes.Equal(theirs.Value, e.Value)
 		d.evidence.inBoth(key, theirs, equal)
 		if len(theirs.Value) < len(e.Value) {
@@ -97,12 +100,14 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 			delete(source, key)
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(source)) {
 		if _, copied := d.local[key]; !copied {
 			d.evidence.onlyInSource(source[key])
 		}
 		d.add(edit{key: key, value: source[key].Value})
 	}
+
 	return d, m.admit(ctx, d)
 }
 

@@ -111,11 +111,13 @@ func (m *mirror) admit(ctx context.Context, d *difference) error {
 	if c.Genesis == 0 {
 		return nil
 	}
+
 	if c.Genesis == source.Genesis {
 		term, err := m.remote.term(ctx, 0) // after the comparison, so that it is not from before that state
 		if err != nil {
 			return err
 		}
+
 		// Without terms, a copy that was never complete cannot tell a restore from an interruption.
 		// With them the incarnation is no evidence: a source that re-forms empty may take the same one again.
 		unchanged := c.Rev == 0 || source.Incarnation == incarnationOf(c.Rev)
@@ -126,6 +128,7 @@ func (m *mirror) admit(ctx context.Context, d *difference) error {
 		}
 		d.term = term // the cached one may be from before the re-forming
 	}
+
 	asked, err := m.askedToFollow(ctx)
 	if err != nil {
 		return err
@@ -133,6 +136,7 @@ func (m *mirror) admit(ctx context.Context, d *difference) error {
 	if !asked && len(d.local) > 0 && !d.evidence.continues(c, d.rev) {
 		return m.refuse(ctx, source)
 	}
+
 	m.log.Warn("a mirror follows a source whose state was replaced", "asked", asked, "changed_keys", len(d.edits))
 	next := cursor{MirrorInfo: c.MirrorInfo, Genesis: source.Genesis, Term: d.term}
 	next.MirrorStatus = MirrorStatus{Heard: c.Heard}

@@ -92,10 +92,12 @@ func (x *executor) checkDependencies(ctx context.Context, r *request, flags uint
 	} else if slices.Contains(queues, All) {
 		return nil
 	}
+
 	in := func(id command.TaskID, queue string) (bool, error) {
 		res, err := x.cluster.Query(ctx, &command.Query{Kind: command.QueryTask, Name: queue, N: uint64(id)})
 		return res.Code == command.OK, err
 	}
+
 	slices.Sort(r.Tasks)
 	for _, id := range slices.Compact(r.Tasks) {
 		var found bool
@@ -103,6 +105,7 @@ func (x *executor) checkDependencies(ctx context.Context, r *request, flags uint
 		for i := 0; i < len(queues) && !found && err == nil; i++ {
 			found, err = in(id, queues[i])
 		}
+
 		if err == nil && !found { // a task that does not exist is for the cluster to judge
 			if found, err = in(id, ""); found && err == nil {
 				err = fmt.Errorf("%w by site %s: a task waits for one of a queue %s", ErrNotExported, x.g.cfg.Site, others)
@@ -120,18 +123,21 @@ func (x *executor) checkDependencies(ctx context.Context, r *request, flags uint
 func (x *executor) route(id command.SessionID) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if _, routed := x.routes[id]; routed {
 		return nil
 	}
 	if len(x.routes) >= maxSessions || x.checking.Load() >= maxSessions {
 		return fmt.Errorf("%w: %s has %d sessions at site %s, which is the limit", consensus.ErrOverloaded, x.caller, maxSessions, x.g.cfg.Site)
 	}
+
 	x.routes[id] = nil
 	tell := func(e command.Event) {
 		if !x.out.push(frame{kind: frameEvent, body: command.Encode(&e)}) {
 			x.end()
 		}
 	}
+
 	x.checking.Add(1)
 	x.tasks.Go(func() {
 		defer x.checking.Add(-1)
@@ -144,6 +150,7 @@ func (x *executor) route(id command.SessionID) error {
 			tell(command.Event{Kind: command.EventClosed, Session: id})
 			return
 		}
+
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		if stop, wanted := x.routes[id]; wanted && stop == nil {

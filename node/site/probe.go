@@ -76,6 +76,7 @@ func (g *gateway) track(members *membership.List) {
 		stop context.CancelFunc
 		done chan struct{}
 	}
+
 	probers := map[string]prober{}
 	for g.ctx.Err() == nil {
 		changed := members.Changed()
@@ -83,6 +84,7 @@ func (g *gateway) track(members *membership.List) {
 		if len(ignored) > 0 {
 			g.warn("gateways are ignored: their names are invalid, or the federation has too many", "ignored", ignored[:min(len(ignored), 10)], "max_sites", MaxSites, "max_gateways", MaxGateways)
 		}
+
 		for name, p := range probers {
 			if !slices.Contains(wanted, name) {
 				p.stop()
@@ -90,6 +92,7 @@ func (g *gateway) track(members *membership.List) {
 				delete(probers, name)
 			}
 		}
+
 		for _, name := range wanted {
 			if _, running := probers[name]; !running {
 				ctx, stop := context.WithCancel(g.ctx)
@@ -98,6 +101,7 @@ func (g *gateway) track(members *membership.List) {
 				g.tasks.Go(func() { defer close(p.done); g.probe(ctx, name) })
 			}
 		}
+
 		select {
 		case <-changed:
 		case <-g.ctx.Done():

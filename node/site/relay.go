@@ -181,6 +181,7 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 		if err != nil {
 			return err
 		}
+
 		to := up
 		switch f.kind {
 		case frameCredit, frameCancel, frameRoute, frameUnroute:
@@ -197,6 +198,7 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 		default:
 			return invalid("a caller sent a frame of type %d", f.kind)
 		}
+
 		if !to.send(ctx, f) {
 			return nil
 		}

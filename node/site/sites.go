@@ -176,6 +176,7 @@ func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 	d := &s.dir
 	d.start()
 	began := time.Now()
+
 	return func(yield func(*service.Catalog) bool) {
 		v := d.view.Load()
 		for ; !v.settled; v = d.view.Load() {
@@ -188,6 +189,7 @@ func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 				break
 			}
 		}
+
 		for _, led := range []bool{true, false} {
 			for _, info := range v.sites {
 				if info.Local || (!info.Reachable && v.problem != nil) || led != (info.Reachable && v.seen[info.Name].serving) {
@@ -198,6 +200,7 @@ func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 				}
 			}
 		}
+
 		if v.problem != nil && d.ctx.Err() == nil {
 			yield(service.Unavailable("", v.problem))
 		}

@@ -53,6 +53,7 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 	if err := r.checkVisible(prefix); err != nil {
 		return nil, err
 	}
+
 	hidden := false
 	page, stale, err := d.names(ctx, r.space(), prefix, r.skipHidden(r.Get("after")))
 	if i := slices.IndexFunc(page.Locks, func(l command.LockInfo) bool { return inspect.HidesLock(prefix, l.Name) }); i >= 0 {
@@ -64,11 +65,13 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list locks: %w", err)
 	}
+
 	// The recorder's report can be two seconds old, and the graph would contradict the list.
 	var summary command.Summary
 	if _, err := d.query(ctx, &command.Query{Kind: command.QuerySummary, Limit: graphLocks}, &summary); err != nil {
 		return nil, fmt.Errorf("wait graph: %w", err)
 	}
+
 	v := locksView{list: list[lock.Info]{Stale: stale}, Hidden: hidden}
 	if i := int(r.space()) - 1; i < len(summary.Names) {
 		v.Total, v.Contended = int(summary.Names[i].Used), r.contended(summary.Names[i].First)

@@ -121,6 +121,7 @@ type queueView struct {
 func (d *dashboard) queue(ctx context.Context, r request) (any, error) {
 	name := r.Get("name")
 	named := func(q inspect.Queue) bool { return q.Name == name }
+
 	if r.Get("kind") == "volatile" {
 		all := d.queues.Volatile(ctx)
 		if i := slices.IndexFunc(all, named); i >= 0 {
@@ -128,12 +129,14 @@ func (d *dashboard) queue(ctx context.Context, r request) (any, error) {
 		}
 		return nil, fmt.Errorf("volatile queue %s on %s: %w", display.Quote(name), d.node.Name(), workqueue.ErrNoQueue)
 	}
+
 	if err := d.needLeader(ctx, "queue "+display.Quote(name)); err != nil {
 		if known := d.durableQueues(ctx, name, "").Rows; len(known) > 0 && named(known[0]) {
 			return queueView{queueRow: d.charted(known[0], false, false, maxPoints), Stale: true}, nil
 		}
 		return nil, err
 	}
+
 	q, err := d.queues.Queue(ctx, name)
 	if err != nil {
 		return nil, err
@@ -145,6 +148,7 @@ func (d *dashboard) queue(ctx context.Context, r request) (any, error) {
 	for i := range finals {
 		finals[i] = finals[i].Redacted()
 	}
+
 	return queueView{
 		queueRow: d.charted(q.Queue, false, true, maxPoints),
 		Settings: &q.Settings, Nodes: first(q.Nodes, pageSize), Crons: first(q.Crons, 4*pageSize), Finals: finals,
@@ -204,10 +208,12 @@ func matrixOf(rows []workqueue.Steals, self string) matrix {
 	if activity[self] == 0 { // it may be there only to serve the dashboard
 		delete(activity, self)
 	}
+
 	names := slices.Sorted(maps.Keys(activity))
 	slices.SortStableFunc(names, func(a, b string) int { return activity[b] - activity[a] })
 	m := matrix{Nodes: first(names, matrixNodes), Omitted: max(0, len(names)-matrixNodes)}
 	slices.Sort(m.Nodes)
+
 	m.Taken = make([][]int, len(m.Nodes))
 	for _, row := range rows {
 		from := slices.Index(m.Nodes, row.From)

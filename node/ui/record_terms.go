@@ -42,15 +42,18 @@ type termLog struct {
 func (l *termLog) observe(e election.Info) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	h := l.elections.use(e.Name)
 	if e.Epoch < h.epoch || (e.Epoch == h.epoch && e.Changes < h.changes) {
 		return // an older sample that arrives late
 	}
+
 	ended, lost := e.Changes-h.changes, e.Lost-h.lost
 	var last *term
 	if len(h.terms) > 0 {
 		last = &h.terms[len(h.terms)-1]
 	}
+
 	if last != nil && last.Until.IsZero() && (e.Leader == "" || e.Epoch != last.Epoch) {
 		last.Until, last.Lost = time.Now(), lost > 0 && lost >= ended
 		if e.Leader != "" && e.Since.Before(last.Until) && e.Since.After(last.Since) {
@@ -64,12 +67,14 @@ func (l *termLog) observe(e election.Info) {
 	if last != nil {
 		last.Missed += max(ended, 0)
 	}
+
 	if e.Leader != "" && (last == nil || e.Epoch != last.Epoch) {
 		h.terms = appendBounded(h.terms, term{Leader: e.Leader, Epoch: e.Epoch, Since: e.Since}, maxTerms)
 		if h.known {
 			l.events.add("election", levelInfo, "%s leads election %s with epoch %d", e.Leader, e.Name, e.Epoch)
 		}
 	}
+
 	h.known, h.epoch, h.changes, h.lost = true, e.Epoch, e.Changes, e.Lost
 }
 

@@ -46,18 +46,22 @@ func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) e
 	if len(rows) == 0 {
 		return nil
 	}
+
 	next, err := r.submit(ctx, rows)
 	switch {
 	case err == nil:
 		r.health.relayed.Add(int64(len(rows)))
 		return r.settle(ctx, next)
+
 	case errors.Is(err, consensus.ErrUnknown), refusedWith(err, general) && !refusedWith(err, permanent) && !refusedWith(err, temporary):
 		return err
+
 	case len(rows) > 1:
 		if err := r.deliver(ctx, rows[:len(rows)/2], skip); err != nil {
 			return err
 		}
 		return r.deliver(ctx, rows[len(rows)/2:], skip)
+
 	case refusedWith(err, permanent):
 		failed := r.park(ctx, rows[0], err)
 		if failed == nil || ctx.Err() != nil {
@@ -65,6 +69,7 @@ func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) e
 		}
 		err = fmt.Errorf("cannot be parked: %w; it was refused with: %w", failed, err)
 	}
+
 	skip[rows[0].queue] = true
 	r.block(rows[0].queue, fmt.Errorf("row %d for queue %s: %w", rows[0].id, display.Quote(rows[0].queue), err))
 	return nil
@@ -92,6 +97,7 @@ func (r *relay) submit(ctx context.Context, rows []row) (_ receipt, err error) {
 			return next, errSplit
 		}
 	}
+
 	var named []kv.TxnOption
 	if once := tasks[0].Once; once.Key != "" {
 		named = append(named, kv.OnceKeyOf(once.Key, once.Digest))
@@ -107,6 +113,7 @@ func (r *relay) submit(ctx context.Context, rows []row) (_ receipt, err error) {
 	if err != nil || named == nil {
 		return next, err
 	}
+
 	// The repeat of a OnceKey gets the first answer and writes nothing, not even the receipt.
 	current, err := r.readReceipt(ctx, next.identity)
 	if err != nil || (current.sameBatch(&next) && current.continuous()) {

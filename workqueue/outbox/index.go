@@ -30,6 +30,7 @@ func (t *table) findHints(ctx context.Context) (h hints, _ error) {
 	if !qualified {
 		schema, name = "", schema
 	}
+
 	var text, hint string
 	switch t.dialect {
 	case PostgreSQL:
@@ -43,12 +44,14 @@ func (t *table) findHints(ctx context.Context) (h hints, _ error) {
 		text = "SELECT l.name, COALESCE(i.name, '') FROM pragma_index_list(?, NULLIF(?, '')) l, pragma_index_info(l.name) i " +
 			"WHERE NOT l.partial ORDER BY i.seqno"
 	}
+
 	type part struct{ index, column string }
 	parts, err := query(ctx, t, text, []any{name, schema}, each(func(p *part) []any { return []any{&p.index, &p.column} }))
 	columns := map[string]string{}
 	for _, p := range parts {
 		columns[p.index] += " " + strings.ToLower(p.column)
 	}
+
 	for index, list := range columns {
 		switch use := fmt.Sprintf(hint, strings.ReplaceAll(index, "`", "``")); list {
 		case " batch id":

@@ -33,6 +33,7 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 	if ctx.Err() != nil {
 		return none, context.Cause(ctx)
 	}
+
 	statement, interrupt := context.WithCancel(context.WithoutCancel(ctx))
 	defer interrupt()
 	select {
@@ -40,6 +41,7 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 	case <-ctx.Done():
 		return none, context.Cause(ctx)
 	}
+
 	var result T
 	var err error
 	done := make(chan struct{})
@@ -48,6 +50,7 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 		<-t.running
 		close(done)
 	}()
+
 	select {
 	case <-done:
 		return result, cmp.Or(context.Cause(ctx), err)
@@ -110,17 +113,20 @@ func (t *table) execEach(ctx context.Context, text string, args []any, rows []re
 			return 0, err
 		}
 		defer func() { _ = conn.Close() }()
+
 		// Cancelling a transaction can close its connection, and with that a database in memory.
 		tx, err := conn.BeginTx(context.WithoutCancel(ctx), nil)
 		if err != nil {
 			return 0, err
 		}
 		defer func() { _ = tx.Rollback() }() // does nothing after Commit
+
 		statement, err := tx.PrepareContext(ctx, t.statement(text))
 		if err != nil {
 			return 0, err
 		}
 		defer func() { _ = statement.Close() }()
+
 		for _, r := range rows {
 			res, err := statement.ExecContext(ctx, append(slices.Clip(args), r.id, r.token)...)
 			if err != nil {
@@ -132,6 +138,7 @@ func (t *table) execEach(ctx context.Context, text string, args []any, rows []re
 			}
 			changed += n
 		}
+
 		if err := tx.Commit(); err != nil {
 			return 0, err
 		}

@@ -94,6 +94,7 @@ func (step Step[T]) await(r *record, state T, now time.Time, ahead time.Duration
 		}
 		delete(p.Arrived, step.Name)
 	}
+
 	if step.Signal == SignalRequired {
 		now = now.Add(-ahead)
 	}
@@ -107,6 +108,7 @@ func (step Step[T]) await(r *record, state T, now time.Time, ahead time.Duration
 		r.giveUp(&failure{kind: permanent, text: noSignalInTime})
 		return move{changed: true}
 	}
+
 	p.Stage = afterWait
 	return move{changed: true}
 }
@@ -117,6 +119,7 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 	if !r.Undo {
 		c.Signal, c.Signaled = r.plan.Signals[step.Name]
 	}
+
 	if step.Undo == nil && r.At > 0 {
 		calling = context.WithValue(calling, earlierKey{c.Key}, otherSteps{s.store.name, r.id, r.Steps[:r.At]})
 	}
@@ -128,12 +131,14 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 		calling, cancel = context.WithDeadlineCause(calling, deadline.Add(s.clock.ahead()), ErrDeadline)
 		defer cancel()
 	}
+
 	o, began := &outcome{before: *r}, time.Now()
 	o.state, o.failure = call(calling, step, c, state)
 	o.took = time.Since(began)
 	if deadline, ok := r.deadline(); ok && reached(deadline, time.Now()) {
 		_ = s.clock.compare(ctx) // the clock may have been set during the call, whose outcome counts in any case
 	}
+
 	switch {
 	case o.failure == nil:
 	case ctx.Err() != nil: // the error may only describe the interruption

@@ -38,6 +38,7 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded [
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, step.Timeout, workqueue.ErrTimeout)
 	defer cancel()
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -48,6 +49,7 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded [
 				f = &failure{kind: transient, text: "the step called runtime.Goexit"}
 			}
 		}()
+
 		err := fn(ctx, c, state)
 		if err != nil {
 			f = failureOf(ctx, err)
@@ -56,6 +58,7 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded [
 		}
 	}()
 	<-ended
+
 	if f != nil {
 		f.text = clip(f.text, maxText)
 	}

@@ -202,6 +202,7 @@ func (in *Inspector) runs(ctx context.Context, saga, dir string, p Page) (runs [
 			err = fmt.Errorf("list the runs of saga %s: %w", display.Quote(saga), err)
 		}
 	}()
+
 	s, err := newStore(in.host, saga)
 	if err != nil {
 		return nil, "", err
@@ -210,6 +211,7 @@ func (in *Inspector) runs(ctx context.Context, saga, dir string, p Page) (runs [
 	if err != nil {
 		return nil, "", err
 	}
+
 	entries, more, err := s.page(ctx, dir, p.After, limit)
 	if err == nil && len(entries) == 0 { // a mistyped name must not look like a healthy saga
 		err = in.checkKnown(ctx, saga)
@@ -217,6 +219,7 @@ func (in *Inspector) runs(ctx context.Context, saga, dir string, p Page) (runs [
 	if err != nil {
 		return nil, "", err
 	}
+
 	runs = make([]RunInfo, len(entries))
 	for i, e := range entries {
 		if r, err := decodeRecord(e.Key, e.Value, e.Rev); err != nil { // it must not hide the others
@@ -225,6 +228,7 @@ func (in *Inspector) runs(ctx context.Context, saga, dir string, p Page) (runs [
 			runs[i] = s.info(r)
 		}
 	}
+
 	if more {
 		next = entries[len(entries)-1].Key
 	}

@@ -78,12 +78,14 @@ func (s *store) startIn(tx *kv.Tx, r *record, carry string) error {
 		} else if err != nil {
 			return err
 		}
+
 		earlier, err := decodeRecord(r.id, e.Value, e.Rev)
 		if err == nil && !bytes.Equal(earlier.Input, r.Input) {
 			return errOtherState
 		}
 		return err
 	}
+
 	r.restart()
 	r.Updated = time.Now().UnixNano()
 	value, err := r.encode()
@@ -94,6 +96,7 @@ func (s *store) startIn(tx *kv.Tx, r *record, carry string) error {
 	if err != nil {
 		return err
 	}
+
 	tx.Delete(stuckDir + r.id)
 	tx.Put(openDir+r.id, value)
 	tx.Submit(kv.Submission{

@@ -70,6 +70,7 @@ func (s *store) signal(ctx context.Context, id, step, value string, wait knownWa
 	if len(value) > MaxSignal {
 		return runError("signal", s.name, id, invalid("the signal's value", "has %d bytes, at most %d are allowed", len(value), MaxSignal))
 	}
+
 	return runError("signal", s.name, id, s.update(ctx, id, func(r *record) error {
 		i, err := r.indexOf(step)
 		if err != nil {
@@ -78,6 +79,7 @@ func (s *store) signal(ctx context.Context, id, step, value string, wait knownWa
 		if wait.mode != NoSignal {
 			r.plan.expectWait(i, wait.mode)
 		}
+
 		now := time.Now()
 		switch earlier, sent := r.plan.Signals[step]; {
 		case sent && earlier == value:
@@ -93,6 +95,7 @@ func (s *store) signal(ctx context.Context, id, step, value string, wait knownWa
 		case r.overdue(now) != "":
 			return turningBack(r.overdue(now))
 		}
+
 		r.addSignal(i, value, now)
 		if i != r.At || r.Stuck {
 			return s.save(ctx, r)

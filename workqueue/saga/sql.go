@@ -63,6 +63,7 @@ func countCall(ctx context.Context, tx *sql.Tx, table string, c Call) (run bool,
 	if err := tx.QueryRowContext(ctx, `SELECT 0 /*! + 1 */`).Scan(&mysql); err != nil {
 		return false, err
 	}
+
 	upsert := `INSERT INTO %s AS c (name, dos, undos) VALUES ('%s', %s) ON CONFLICT (name) DO UPDATE SET %s = c.%[4]s + 1`
 	if mysql == 1 {
 		upsert = `INSERT INTO %s (name, dos, undos) VALUES ('%s', %s) ON DUPLICATE KEY UPDATE %s = %[4]s + 1`
@@ -74,16 +75,19 @@ func countCall(ctx context.Context, tx *sql.Tx, table string, c Call) (run bool,
 	if _, err := tx.ExecContext(ctx, fmt.Sprintf(upsert, table, name, first, column)); err != nil {
 		return false, err
 	}
+
 	var dos, undos int64
 	if err := tx.QueryRowContext(ctx, fmt.Sprintf(`SELECT dos, undos FROM %s WHERE name = '%s'`, table, name)).Scan(&dos, &undos); err != nil {
 		return false, err
 	}
+
 	if c.Undo {
 		if undos > 1 || dos == 0 {
 			return false, nil
 		}
 		return true, checkNotCompleted(ctx, tx, table, c)
 	}
+
 	if earlier, ok := ctx.Value(earlierKey{c.Key}).(otherSteps); ok && undos == 0 {
 		if undos, err = earlier.count(ctx, tx, table, "undos > 0"); err != nil {
 			return false, err

@@ -152,6 +152,7 @@ func (s *store) save(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
+
 	unchanged := kv.IfRev(r.rev)
 	rev, err := s.txn(ctx, func(tx *kv.Tx) error {
 		if r.finished() {
@@ -162,16 +163,19 @@ func (s *store) save(ctx context.Context, r *record) error {
 			}
 			return nil
 		}
+
 		tx.Put(openDir+r.id, value, unchanged)
 		if !r.Stuck {
 			return nil
 		}
+
 		summary := *r
 		summary.State = nil
 		entry, err := summary.encode()
 		tx.Put(stuckDir+r.id, entry)
 		return err
 	})
+
 	if err == nil {
 		r.rev, r.size = rev, len(value)
 	}
@@ -211,6 +215,7 @@ func (s *store) page(ctx context.Context, dir, after string, limit int) (entries
 			}
 			q.After, q.Rev = q.Name+after, res.Rev
 		}
+
 		res, err := client.Query(ctx, &q)
 		if err != nil {
 			return nil, false, err
@@ -218,6 +223,7 @@ func (s *store) page(ctx context.Context, dir, after string, limit int) (entries
 		if res.Code == command.Compacted {
 			continue
 		}
+
 		var list command.KeyList
 		if err := decodeAnswer(res, &list); err != nil {
 			return nil, false, err
@@ -227,6 +233,7 @@ func (s *store) page(ctx context.Context, dir, after string, limit int) (entries
 				entries = append(entries, kv.Entry{Key: id, Value: e.Value, Rev: kv.Rev(e.Rev)})
 			}
 		}
+
 		if len(entries) > 0 || !list.More {
 			return entries[:min(limit, len(entries))], list.More || len(entries) > limit, nil
 		}

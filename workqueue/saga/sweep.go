@@ -58,6 +58,7 @@ func (s *store) sweep(ctx context.Context, q *workqueue.Queue[ticket]) error {
 		id  workqueue.TaskID
 		err string
 	}
+
 	orphans := map[ticket]deadTask{}
 	err := s.eachOpen(ctx, func(e kv.Entry) bool {
 		if r, err := decodeRecord(e.Key, e.Value, e.Rev); err == nil && !r.Stuck {
@@ -68,6 +69,7 @@ func (s *store) sweep(ctx context.Context, q *workqueue.Queue[ticket]) error {
 	if err != nil || len(orphans) == 0 {
 		return err
 	}
+
 	for task, err := range q.List(ctx, workqueue.Filter{States: []string{"ready", "scheduled", "waiting", "running", "dead"}}) {
 		if err != nil {
 			return err
@@ -82,6 +84,7 @@ func (s *store) sweep(ctx context.Context, q *workqueue.Queue[ticket]) error {
 			delete(orphans, t)
 		}
 	}
+
 	for t, dead := range orphans {
 		err := s.update(ctx, t.ID, func(r *record) error {
 			if r.finished() || r.Stuck || r.Ticket != t.Ticket {

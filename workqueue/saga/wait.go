@@ -39,6 +39,7 @@ func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
 	news := make(chan kv.Entry, 1)
 	e.enter(id, news)
 	defer e.leave(id, news)
+
 	for {
 		// The watch must cover everything after the read, so it starts before it or from its revision.
 		watch := e.current()
@@ -51,6 +52,7 @@ func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
 				continue
 			}
 		}
+
 		suspension.Begin(ctx)
 		select {
 		case entry := <-news:

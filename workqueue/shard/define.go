@@ -55,11 +55,13 @@ func (g *Group) define(ctx context.Context, shards []Definition, replace bool) e
 			return err
 		}
 	}
+
 	s, err := g.create(ctx)
 	if err != nil {
 		return err
 	}
 	s = g.catchUp(ctx, s.specRev)
+
 	existing, added := s.definitions(), map[string]bool{}
 	for _, d := range shards {
 		if s.has(d.Name) {
@@ -73,6 +75,7 @@ func (g *Group) define(ctx context.Context, shards []Definition, replace bool) e
 			return invalid("a group has at most %d shards", MaxShards)
 		}
 	}
+
 	for batch := range slices.Chunk(shards, kv.MaxOps) {
 		if err := g.storeDefinitions(ctx, batch, replace); err != nil {
 			return err
@@ -161,6 +164,7 @@ func (g *Group) resize(ctx context.Context, count int) error {
 	if err != nil {
 		return err
 	}
+
 	key, changed := g.segment+"/"+specKey, false
 	rev, err := g.withShift(ctx, func(tx *kv.Tx, shift tokenShift) error {
 		e, err := tx.Get(key)
@@ -169,6 +173,7 @@ func (g *Group) resize(ctx context.Context, count int) error {
 		} else if err != nil {
 			return err
 		}
+
 		old, err := decodeSpec(e)
 		if err == nil && old == 0 {
 			return invalid("its shards are named: add or remove them instead")
@@ -179,6 +184,7 @@ func (g *Group) resize(ctx context.Context, count int) error {
 		if changed = old != count; err != nil || !changed {
 			return err
 		}
+
 		if mayShift || shift.Widest > 0 {
 			shift.Widest = max(shift.Widest, old, count)
 			tx.Put(g.segment, encode(shift))
@@ -186,6 +192,7 @@ func (g *Group) resize(ctx context.Context, count int) error {
 		tx.Put(key, encode(spec{format, count}))
 		return nil
 	})
+
 	if err == nil && changed {
 		g.awaitView(ctx, rev)
 	}

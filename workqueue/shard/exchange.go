@@ -57,6 +57,7 @@ func (x *exchange) serve(w http.ResponseWriter, r *http.Request, next http.Handl
 	if r.Body != nil && r.Body != http.NoBody {
 		r.Body = &exchangeBody{x, r.Body}
 	}
+
 	interrupted := func() bool {
 		defer x.writes.Wait()
 		defer c.release(x)
@@ -65,6 +66,7 @@ func (x *exchange) serve(w http.ResponseWriter, r *http.Request, next http.Handl
 		next.ServeHTTP(x, r)
 		return c.ctx.Err() != nil
 	}()
+
 	x.mu.Lock()
 	begun, complete := x.begun, x.hijacked || (x.begun && x.evident && !x.broken && (x.missing <= 0 || r.Method == http.MethodHead))
 	x.mu.Unlock()
@@ -172,12 +174,14 @@ func (x *exchange) do(count *int, running *sync.WaitGroup, op func() (int, error
 		*count--
 		x.broken = x.broken || x.call.cutOff.Err() != nil
 	}()
+
 	if x.call.cutOff.Err() != nil {
 		return 0, errInterrupted
 	}
 	if x.deadlines {
 		return op()
 	}
+
 	var n int
 	var err error
 	panicked := make(chan any, 1)
@@ -185,6 +189,7 @@ func (x *exchange) do(count *int, running *sync.WaitGroup, op func() (int, error
 		defer func() { panicked <- recover() }()
 		n, err = op()
 	})
+
 	select {
 	case p := <-panicked:
 		if p != nil {

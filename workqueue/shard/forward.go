@@ -28,6 +28,7 @@ var errRepeated = errors.New("the owner refused the repeat of a request whose fi
 func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination) {
 	control, body := http.NewResponseController(w), &forwardedBody{ReadCloser: r.Body}
 	body.pending.Store(r.Body != nil && r.ContentLength != 0)
+
 	// An HTTP/1 server would discard parts of the body once the response begins. Closing the connection
 	// prevents that also behind a middleware that hides EnableFullDuplex.
 	keepBody := func(header http.Header) {
@@ -36,6 +37,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			closeAfterResponse(header, r)
 		}
 	}
+
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	ctx, cancel := context.WithCancelCause(r.Context())
@@ -49,24 +51,29 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			}
 		}
 	})
+
 	ticket, withdraw := wiring.Of(h.group.keeper.Cluster).Forwarded.IfEnabled().Offer(ctx, to.node)
 	defer withdraw()
+
 	// The proxy clears the headers of this node's middleware whenever the owner sends an informational status.
 	own := maps.Clone(w.Header())
 	compressed := own.Get("Content-Encoding") != "" // by a middleware on this node
 	var attempts atomic.Int32                       // a transport may connect again after it has sent the request
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { attempts.Add(1) }}
+
 	proxy := httputil.ReverseProxy{
 		Transport: h.transport,
 		ModifyResponse: func(res *http.Response) error {
 			if res.StatusCode == http.StatusServiceUnavailable && attempts.Load() > 1 {
 				return errRepeated
 			}
+
 			maps.Copy(w.Header(), own)
 			dropRepeated(w.Header(), res.Header)
 			if compressed {
 				res.Header.Del("Content-Length")
 			}
+
 			if res.StatusCode != http.StatusSwitchingProtocols {
 				keepBody(res.Header)
 				res.Body = &flushingBody{ReadCloser: res.Body, client: control, due: res.ContentLength < 0}
@@ -84,6 +91,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			if len(r.Trailer) > 0 && p.Out.Body != nil { // the server fills them in at the end of the body
 				p.Out.Trailer, p.Out.ContentLength = r.Trailer, -1
 			}
+
 			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"]
 			p.SetXForwarded()
 			for _, name := range []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"} {
@@ -91,6 +99,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 					p.Out.Header[name] = values
 				}
 			}
+
 			p.Out.Header.Set(forwardedHeader, strconv.FormatUint(uint64(to.rev), 10))
 			p.Out.Header.Del(forwarded.Header)
 			if ticket != "" {
@@ -104,6 +113,7 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			h.group.warn("cannot forward a request to the owner of its shard", err)
 			maps.Copy(w.Header(), own)
 			keepBody(w.Header())
+
 			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && attempts.Load() == 0 {
 				unavailable(w)
 				return
@@ -111,10 +121,12 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 			http.Error(w, "the owner of the shard did not answer", http.StatusBadGateway)
 		},
 	}
+
 	out := r.WithContext(httptrace.WithClientTrace(ctx, trace))
 	if body.pending.Load() {
 		out.Body = body
 	}
+
 	// The proxy aborts an incomplete response by a panic, which a middleware might turn into a regular end.
 	aborted := true
 	defer func() {

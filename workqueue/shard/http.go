@@ -127,6 +127,7 @@ func (h *router) awaitOwner(r *http.Request, key string, waiting func(*state)) (
 	routedAt, _ := strconv.ParseUint(mark, 10, 64)
 	ctx, cancel := context.WithTimeoutCause(r.Context(), g.patience(), ErrNoOwner)
 	defer cancel()
+
 	for {
 		s := g.view()
 		shard := g.shardOf(s, key)
@@ -139,6 +140,7 @@ func (h *router) awaitOwner(r *http.Request, key string, waiting func(*state)) (
 				}
 			}
 		}
+
 		switch owner, err := g.ownerIn(s, shard); {
 		case s.rev < kv.Rev(routedAt): // the sender knows more
 		case s.err != nil:
@@ -154,6 +156,7 @@ func (h *router) awaitOwner(r *http.Request, key string, waiting func(*state)) (
 			remote, err := parseAddr(owner.Addr)
 			return destination{remote: remote, node: owner.Node, joined: s.members[owner.Node].joined, rev: max(s.specRev, s.pages[pageOf(shard)].rev)}, err
 		}
+
 		waiting(s)
 		select {
 		case <-s.replaced:

@@ -28,12 +28,14 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 		s, troubled := w.view(), w.troubled.next()
 		m.Leaving, m.Draining = w.active.Err() != nil, w.draining.Load() > 0
 		m.Troubles, m.Overdue = w.worstTroubles()
+
 		if record := encode(m); !bytes.Equal(record, stored) || (s.members[w.host.Name()] == nil && s.err == nil) {
 			rev, err := w.store.Put(ctx, memberDir+w.host.Name(), record, kv.Ephemeral(sess))
 			if err != nil {
 				w.failed(ctx, "cannot announce this node to a shard group", err)
 				continue
 			}
+
 			stored = record
 			w.catchUp(ctx, rev)
 			select { // troubles come in bursts
@@ -44,6 +46,7 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 			}
 			continue
 		}
+
 		select {
 		case <-s.replaced:
 		case <-troubled:

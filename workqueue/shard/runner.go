@@ -101,6 +101,7 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 		defer r.freePlace()
 	case <-ctx.Done():
 	}
+
 	wanted := func() bool { return ctx.Err() == nil && s.hold.Valid() && w.active.Err() == nil }
 	for failures := 0; wanted(); {
 		began := time.Now()
@@ -111,6 +112,7 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 			}
 			return
 		}
+
 		if err == nil || time.Since(began) >= healthyRun {
 			failures, r.streak = 0, 0
 		}
@@ -123,6 +125,7 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 			w.warn("the function of a shard failed, and will be restarted", err, r.attr(), slog.Int("failures", failures))
 			t = trouble{State: Failing, Error: err.Error(), GaveUp: failures >= attempts, Failures: r.streak}
 		}
+
 		r.report(t)
 		wait.Sleep(ctx, pause-rand.N(pause/4))
 	}

@@ -242,13 +242,16 @@ func (w *worker) beginTerm(sess *session.Session, s *state) *term {
 func (w *worker) reconcile(s *state, t *term, start bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.term != t {
 		w.term, w.reconciled = t, [pageCount]uint64{}
 	}
+
 	for i, stamp := range s.stamps {
 		if w.reconciled[i] == stamp && stamp != 0 {
 			continue
 		}
+
 		for name, r := range w.runners[i] {
 			if r.term != t || t.specRev != s.specRev || r.created != s.created(name) {
 				r.assign("")
@@ -256,6 +259,7 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 				r.assign(s.assignee(name))
 			}
 		}
+
 		if !start {
 			continue
 		}
@@ -269,6 +273,7 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 			}
 		}
 	}
+
 	return w.unfinished
 }
 

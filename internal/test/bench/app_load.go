@@ -72,19 +72,23 @@ func (a *app) prepare(s Share) (err error) {
 		l.op = a.submitOperation(s)
 		return nil
 	}
+
 	if s.Kind != loadWrites && s.Kind != loadReads {
 		l.op, err = a.lockOperation(s)
 		return err
 	}
+
 	if err := a.open(a.ctx, sharedClients); err != nil {
 		return err
 	}
+
 	if s.Kind == loadWrites {
 		l.op = func(ctx context.Context, caller, i int) error {
 			return a.clients[caller%sharedClients].put(ctx, keys[(s.Callers[caller]+i*s.Of)%len(keys)], value)
 		}
 		return nil
 	}
+
 	keys := keys[:64]
 	l.op = func(ctx context.Context, caller, i int) error {
 		got, err := a.clients[caller%sharedClients].get(ctx, keys[(s.Callers[caller]+i)%len(keys)])
@@ -93,6 +97,7 @@ func (a *app) prepare(s Share) (err error) {
 		}
 		return err
 	}
+
 	return parallel(len(keys), 16, func(i int) error { return a.clients[0].put(a.ctx, keys[i], value) })
 }
 
@@ -101,17 +106,20 @@ func (a *app) lockOperation(s Share) (operation, error) {
 	if err := a.open(a.ctx, len(s.Callers)); err != nil {
 		return nil, err
 	}
+
 	lockers := make([]locker, len(s.Callers))
 	for i := range lockers {
 		var ok bool
 		if lockers[i], ok = a.clients[i].(locker); !ok {
 			return nil, errors.New("the system has no locks")
 		}
+
 		// The peers' lock clients have no such option, and wait.
 		if c, ok := lockers[i].(*clatterClient); ok && s.Kind == loadAsyncLocks {
 			lockers[i] = asyncLocker{c}
 		}
 	}
+
 	return func(ctx context.Context, caller, _ int) error {
 		name := keys[s.Callers[caller]]
 		if s.Kind == loadHandovers {
@@ -121,6 +129,7 @@ func (a *app) lockOperation(s Share) (operation, error) {
 		if err != nil {
 			return err
 		}
+
 		switch s.Kind {
 		case loadHandovers:
 			a.load.noteHold(s.Callers[caller])

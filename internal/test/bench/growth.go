@@ -80,11 +80,13 @@ func manyWatchers(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	b.Settings.Time = max(b.Settings.Time, 2*time.Second) // the interval of the watchers' progress marks
 	voters := c.nodes
 	if err := c.grow(ctx, members+1, true); err != nil {
 		return err
 	}
+
 	put := func(ctx context.Context, caller, i int) error {
 		_, err := voters[caller%members].KV("").Put(ctx, keys[(caller+i*64)%len(keys)], value)
 		return err
@@ -94,6 +96,7 @@ func manyWatchers(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
+
 		stop, err := watchQuietKeys(ctx, at, 10_000)
 		var with load
 		if err == nil {
@@ -102,6 +105,7 @@ func manyWatchers(ctx context.Context, b *bench) error {
 		if err := errors.Join(err, stop()); err != nil {
 			return err
 		}
+
 		part := [...]string{"ratio, on the voters", "ratio, on another node"}[i]
 		if err := b.report(part, with.cpu/without.cpu, times, without.note()+" "+with.note()); err != nil {
 			return err

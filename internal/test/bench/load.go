@@ -43,6 +43,7 @@ func (w Window) run(ctx context.Context, callers int, op operation) (Tally, erro
 			// Callers that shared a context would contend for its channel.
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
+
 			var t Tally
 			var err error
 			for i, last := 0, time.Now(); err == nil && !over.Load(); i++ {
@@ -59,9 +60,11 @@ func (w Window) run(ctx context.Context, callers int, op operation) (Tally, erro
 					}
 				}
 			}
+
 			tallies[caller], errs[caller] = t, err
 		})
 	}
+
 	time.Sleep(time.Until(w.Begin))
 	began := time.Now()
 	begun.Store(true)
@@ -69,15 +72,18 @@ func (w Window) run(ctx context.Context, callers int, op operation) (Tally, erro
 	time.Sleep(time.Until(began.Add(w.End.Sub(w.Begin))))
 	over.Store(true)
 	elapsed := time.Since(began)
+
 	if err == nil {
 		err = stopProfile()
 	}
 	wg.Wait()
+
 	for _, failed := range errs {
 		if failed != nil {
 			return Tally{}, failed
 		}
 	}
+
 	t := sum(tallies)
 	// A busy process wakes late, which must not count as speed.
 	t.Operations = int(float64(t.Operations)*w.End.Sub(w.Begin).Seconds()/elapsed.Seconds() + 0.5)

@@ -22,6 +22,7 @@ func retainedLock(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	here, there, retain := c.nodes[1].Mutex("m"), c.nodes[2].Mutex("m"), lock.Retain(time.Minute)
 	retake := func(ctx context.Context, _, _ int) error {
 		h, err := here.Lock(ctx, retain)
@@ -34,6 +35,7 @@ func retainedLock(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+
 	var retained, free []float64
 	wait := func(took *[]float64) error {
 		began := time.Now()
@@ -44,11 +46,13 @@ func retainedLock(ctx context.Context, b *bench) error {
 		*took = append(*took, milliseconds(time.Since(began)))
 		return h.Unlock(ctx)
 	}
+
 	for end := time.Now().Add(b.Settings.Time); len(free) == 0 || time.Now().Before(end); {
 		if err := errors.Join(retake(ctx, 0, 0), wait(&retained), wait(&free)); err != nil {
 			return err
 		}
 	}
+
 	return errors.Join(
 		b.report("lock and unlock", 1e9/l.rate, "ns", ""),
 		b.report("another node's wait", median(retained), "ms", ""),

@@ -40,6 +40,7 @@ func run(ctx context.Context) error {
 	if role := os.Getenv(roleVariable); role != "" {
 		return runChild(ctx, role)
 	}
+
 	var s settings
 	rowNames := flag.String("rows", "page", "rows or groups of rows, separated by commas; \"page\" is those of docs/reference/benchmarks.md, \"readme\" those of the README, and \"all\" every row")
 	peerNames := flag.String("peers", "all", "systems to measure beside clatter, separated by commas, or \"none\"")
@@ -53,6 +54,7 @@ func run(ctx context.Context) error {
 	flag.IntVar(&s.Kills, "kills", 1, "leaders to kill in each round of the failover row")
 	flag.StringVar(&s.Profile, "cpuprofile", "", "write a CPU profile of each row to files with this `prefix`")
 	flag.Parse()
+
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q: select rows with -rows", flag.Arg(0))
@@ -66,6 +68,7 @@ func run(ctx context.Context) error {
 	case *redraw:
 		return errors.Join(republish(resultsFile), republish(memoryFile))
 	}
+
 	// The processes that use these paths have other working directories.
 	for _, path := range []*string{binaries, &s.Profile} {
 		if *path != "" && !filepath.IsAbs(*path) {
@@ -76,6 +79,7 @@ func run(ctx context.Context) error {
 			*path = dir + "/" + *path
 		}
 	}
+
 	p, err := newPlan(*rowNames, *peerNames)
 	if err != nil {
 		return err
@@ -83,6 +87,7 @@ func run(ctx context.Context) error {
 	if err := p.checkInstalled(); err != nil {
 		return err
 	}
+
 	rec, save := new(record), func() error { return nil }
 	if *publishing {
 		if rec, err = openRecord(ctx, p.file(), s, *resume); err != nil {
@@ -93,6 +98,7 @@ func run(ctx context.Context) error {
 		}
 		save = func() error { return errors.Join(rec.save(), publish(root, rec)) }
 	}
+
 	err = measure(ctx, p, s, *rounds, *binaries, rec, save)
 	for _, table := range []string{rec.peerTable(p.rows, p.peers), rec.suiteTable(p.rows), rec.ownTable(p.rows), rec.memoryTable(p.rows)} {
 		if table != "" {
@@ -112,18 +118,22 @@ func measure(ctx context.Context, p *plan, s settings, rounds int, binaries stri
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	began := time.Now()
 	binaries = cmp.Or(binaries, dir)
 	err = buildSuites(ctx, p.rows, binaries)
+
 	failures := map[string]int{}
 	for _, j := range p.jobs(rounds) {
 		j.Settings, j.Dir, j.Suites, j.Brief = s, dir, binaries, p.brief
 		j.Rows = slices.DeleteFunc(j.Rows, func(row string) bool { return rec.succeeded(row, j.Peer, j.Round) })
+
 		for len(j.Rows) > 0 && (j.Peer == ours || failures[j.Peer] < maxFailures) {
 			outcomes, failed := runJobProcess(ctx, j)
 			if ctx.Err() != nil {
 				return errors.Join(err, context.Cause(ctx))
 			}
+
 			for _, o := range outcomes {
 				rec.add(o)
 			}
@@ -131,6 +141,7 @@ func measure(ctx context.Context, p *plan, s settings, rounds int, binaries stri
 				failures[j.Peer]++
 				err = errors.Join(err, fmt.Errorf("%s, %s, round %d: %w", j.Peer, outcomes[len(outcomes)-1].Row, j.Round, failed))
 			}
+
 			j.Rows = j.Rows[len(outcomes):] // the rows after a failure get a new process
 			err = errors.Join(err, save())
 			fmt.Fprintf(os.Stderr, "%v elapsed\n", time.Since(began).Round(time.Second))

@@ -18,6 +18,7 @@ func manyQueues(ctx context.Context, b *bench) error {
 	if _, err := askAll[None](ctx, d.apps, "OpenQueues", func(int) int { return 1000 }, 0); err != nil {
 		return err
 	}
+
 	var loads [2]load
 	for _, i := range []int{0, 1, 1, 0} { // so that both pay alike for the growing state
 		if err := retry(ctx, func(ctx context.Context) error {
@@ -29,6 +30,7 @@ func manyQueues(ctx context.Context, b *bench) error {
 		}); err != nil {
 			return err
 		}
+
 		kind := [...]string{loadOneQueue, loadAllQueues}[i]
 		pass := *b
 		pass.row += "/" + kind // names its profiles
@@ -36,6 +38,7 @@ func manyQueues(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
+
 		behind, err := d.unhandled(ctx) // submits alone must not count as tasks
 		if err != nil {
 			return err
@@ -43,6 +46,7 @@ func manyQueues(ctx context.Context, b *bench) error {
 		loads[i].rate += (l.rate - float64(behind)/b.Settings.Time.Seconds()) / 2
 		loads[i].cpu += l.cpu / 2
 	}
+
 	return b.reportPair("in one queue", loads[0], "in 1,000", loads[1])
 }
 

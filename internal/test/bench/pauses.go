@@ -116,6 +116,7 @@ func (a *app) BeginWitness(profilePath string, _ *None) error {
 	if !ok {
 		return errors.New("the system has no locks")
 	}
+
 	name := fmt.Sprint("witness", a.number)
 	var latencies []time.Duration
 	once := func() error {
@@ -129,14 +130,17 @@ func (a *app) BeginWitness(profilePath string, _ *None) error {
 		latencies = append(latencies, locked.Sub(began), time.Since(locked))
 		return err
 	}
+
 	if err := once(); err != nil {
 		return err
 	}
 	latencies = nil // the first call may open a session
+
 	stopProfile, err := profile(profilePath)
 	if err != nil {
 		return err
 	}
+
 	stop, done := make(chan None), make(chan error, 1)
 	go func() {
 		for {
@@ -152,6 +156,7 @@ func (a *app) BeginWitness(profilePath string, _ *None) error {
 			}
 		}
 	}()
+
 	a.endWitness = func() (Tally, error) {
 		close(stop)
 		err := <-done

@@ -117,6 +117,7 @@ func (p *plan) jobs(rounds int) (jobs []job) {
 		if round%2 == 0 { // so that no system is always first
 			slices.Reverse(systems)
 		}
+
 		for _, s := range systems {
 			shared := job{Peer: s.name, Round: round}
 			for _, r := range p.rows {
@@ -128,6 +129,7 @@ func (p *plan) jobs(rounds int) (jobs []job) {
 				jobs = append(jobs, shared)
 			}
 		}
+
 		for _, r := range p.rows {
 			for _, s := range systems {
 				switch j := (job{Peer: s.name, Round: round, Rows: []string{r.name}}); {
@@ -142,6 +144,7 @@ func (p *plan) jobs(rounds int) (jobs []job) {
 			}
 		}
 	}
+
 	return slices.Concat(jobs, own, compared)
 }
 

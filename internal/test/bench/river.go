@@ -29,6 +29,7 @@ func servePostgreSQL(ctx context.Context, l layout, ps *processes) error {
 	if err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp("", "peerbench-postgresql") // another user cannot enter l.Dir
 	if err != nil {
 		return err
@@ -38,6 +39,7 @@ func servePostgreSQL(ctx context.Context, l layout, ps *processes) error {
 	if err != nil {
 		return err
 	}
+
 	tool := func(name string, args ...string) *exec.Cmd {
 		cmd := command(ctx, filepath.Join(filepath.Dir(found[len(found)-1]), name), append(args, "-D", dir)...)
 		// After SIGQUIT the server ends its own children and frees its shared memory.
@@ -45,6 +47,7 @@ func servePostgreSQL(ctx context.Context, l layout, ps *processes) error {
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
 		return cmd
 	}
+
 	if out, err := tool("initdb", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale").CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}

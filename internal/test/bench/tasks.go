@@ -60,8 +60,10 @@ func (b *bench) taskPass(ctx context.Context, d *deployment, tasks int) (l load,
 	if err != nil {
 		return load{}, 0, err
 	}
+
 	l.Tally = sum(tallies)
 	unhandled := l.Operations
+
 	// The store is left alone until the handlers are done, because the question costs some more than others.
 	for deadline := time.Now().Add(patience + 4*b.Settings.Time); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		finished := false
@@ -70,6 +72,7 @@ func (b *bench) taskPass(ctx context.Context, d *deployment, tasks int) (l load,
 				return load{}, 0, err
 			}
 		}
+
 		handled, err := askAll[int](ctx, d.apps, "Handled", nothing, 0)
 		for _, n := range handled {
 			unhandled -= n
@@ -78,6 +81,7 @@ func (b *bench) taskPass(ctx context.Context, d *deployment, tasks int) (l load,
 			handling = time.Since(began)
 			l.rate = float64(l.Operations) / handling.Seconds()
 		}
+
 		if err == nil && unhandled < 0 {
 			err = fmt.Errorf("%d tasks ran twice", -unhandled)
 		}
@@ -85,6 +89,7 @@ func (b *bench) taskPass(ctx context.Context, d *deployment, tasks int) (l load,
 			return l, handling, err
 		}
 	}
+
 	return load{}, 0, fmt.Errorf("the tasks did not finish, and %d of %d were not handled", unhandled, l.Operations)
 }
 

@@ -132,6 +132,7 @@ func (s *Store) List(ctx context.Context, folder string) ([]backup.Object, error
 	if err != nil {
 		return nil, err
 	}
+
 	var all []backup.Object
 	entries, last := 0, ""
 	add := func(o minio.ObjectInfo) {
@@ -140,12 +141,14 @@ func (s *Store) List(ctx context.Context, folder string) ([]backup.Object, error
 			all = append(all, backup.Object{Name: folder + strings.TrimPrefix(o.Key, key), Size: o.Size})
 		}
 	}
+
 	for o := range s.Client.ListObjectsIter(ctx, s.Bucket, minio.ListObjectsOptions{Prefix: key + "/", MaxKeys: pageSize}) {
 		if o.Err != nil {
 			return nil, o.Err
 		}
 		add(o)
 	}
+
 	// The iterator takes any well-formed document for an empty last page, so such an end is confirmed.
 	for after, token, more := last, "", entries%pageSize == 0; more && ctx.Err() == nil; {
 		page, err := s.checkedPage(ctx, key+"/", after, token)
@@ -159,6 +162,7 @@ func (s *Store) List(ctx context.Context, folder string) ([]backup.Object, error
 		}
 		token, more = page.NextContinuationToken, page.IsTruncated
 	}
+
 	return all, ctx.Err() // the client may end a cancelled listing without an error
 }
 

@@ -83,11 +83,13 @@ func (a *app) readInput(ctx context.Context, what string, arg []string, file str
 	case len(arg) > 0 && arg[0] != "-":
 		return []byte(arg[0]), nil
 	}
+
 	implicit := len(arg) == 0 && file == ""
 	missing := usageErrorf("the %s is missing: give it as an argument, with --file or on standard input", what)
 	if implicit && isTerminal(a.stdin) {
 		return nil, missing
 	}
+
 	var data []byte
 	read := make(chan error, 1)
 	go func() { // a read cannot be cancelled; it ends with the process
@@ -101,10 +103,12 @@ func (a *app) readInput(ctx context.Context, what string, arg []string, file str
 			defer func() { _ = f.Close() }()
 			in = f
 		}
+
 		var err error
 		data, err = io.ReadAll(io.LimitReader(in, int64(limit)+1))
 		read <- err
 	}()
+
 	select {
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)

@@ -108,8 +108,10 @@ func (a *app) readBackup(ctx context.Context, path string, keys node.BackupConfi
 	if path == "-" && isTerminal(a.stdin) {
 		return nil, info, usageErrorf("standard input is a terminal: give the path of a backup")
 	}
+
 	bar := a.newProgress()
 	defer bar.end()
+
 	type loaded struct {
 		file bytes.Buffer
 		info node.BackupInfo
@@ -119,6 +121,7 @@ func (a *app) readBackup(ctx context.Context, path string, keys node.BackupConfi
 	go func() { // a read of a pipe cannot be cancelled; it ends with the process
 		l := &loaded{}
 		defer func() { done <- l }()
+
 		in, size := a.stdin, int64(0)
 		if path != "-" {
 			f, err := os.Open(path)
@@ -132,12 +135,14 @@ func (a *app) readBackup(ctx context.Context, path string, keys node.BackupConfi
 			}
 			in = f
 		}
+
 		bar.begin("Verifying")
 		in, l.err = keys.Decrypt(io.TeeReader(in, bar.counter(size)))
 		if l.err == nil {
 			l.info, l.err = node.InspectBackup(io.TeeReader(in, &l.file))
 		}
 	}()
+
 	select {
 	case <-ctx.Done():
 		return nil, info, context.Cause(ctx)
@@ -183,10 +188,12 @@ func (a *app) restoreBackup(ctx context.Context, path string, keys node.BackupCo
 	if err != nil {
 		return err
 	}
+
 	n, err := a.connect(ctx)
 	if err != nil {
 		return err
 	}
+
 	what := fmt.Sprintf("the backup of %s taken at %s (%s, %s)",
 		display.Quote(info.Cluster), info.Time.Local().Format(time.RFC3339), counted(info.Keys, "key"), counted(info.Queues.Total, "queue"))
 	raft, err := a.doctor(n).RaftStatus(ctx)
@@ -197,12 +204,14 @@ func (a *app) restoreBackup(ctx context.Context, path string, keys node.BackupCo
 	if err := a.confirm(ctx, "Replace all data of the cluster %s with %s", target, what); err != nil {
 		return err
 	}
+
 	ctx, cancel := a.boundedBy(ctx, transferWait)
 	defer cancel()
 	bar := a.newProgress()
 	bar.begin("Restoring")
 	err = n.Admin().Restore(operator.WithProgress(ctx, bar.set), bytes.NewReader(file))
 	bar.end()
+
 	if errors.Is(err, node.ErrOvertaken) {
 		return withExit(exitConflict, err)
 	}

@@ -37,6 +37,7 @@ func (w *backupWriter) Write(b []byte) (int, error) {
 func (a *app) writeBackupFile(path string, replace bool, write func(*backupWriter) error) (size int64, err error) {
 	w := &backupWriter{progress: a.newProgress()}
 	defer w.progress.end()
+
 	if path == "-" {
 		w.out = a.stdout
 		if isTerminal(a.stdout) {
@@ -44,6 +45,7 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 		}
 		return 0, write(w)
 	}
+
 	if path, err = backupTarget(path, replace); err != nil {
 		return 0, err
 	}
@@ -55,6 +57,7 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 		return 0, fmt.Errorf("cannot write to the directory of %s: %w", path, errors.Unwrap(err))
 	}
 	defer func() { _ = os.Remove(temp.Name()) }()
+
 	if strings.EqualFold(filepath.Ext(path), ".gz") {
 		compressor := gzip.NewWriter(temp)
 		w.out = compressor
@@ -65,6 +68,7 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 		w.out = temp
 		err = write(w)
 	}
+
 	if err == nil {
 		size, err = temp.Seek(0, io.SeekCurrent)
 		err = errors.Join(err, temp.Sync())
@@ -72,6 +76,7 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 	if err := errors.Join(err, temp.Close()); err != nil {
 		return 0, err
 	}
+
 	if err := publishFile(temp.Name(), path, replace); err != nil {
 		return 0, err
 	}

@@ -38,6 +38,7 @@ func (a *app) completeArgs(first, rest nameSource) cobra.CompletionFunc {
 		if source == nil || applyEnv(cmd.Flags()) != nil {
 			return nil, directive
 		}
+
 		a.timeout = min(a.timeout, completionTimeout)
 		ctx, cancel := a.bounded(cmd.Context())
 		defer cancel()
@@ -45,6 +46,7 @@ func (a *app) completeArgs(first, rest nameSource) cobra.CompletionFunc {
 		if err != nil {
 			return nil, directive
 		}
+
 		for _, name := range source(ctx, n, args, prefix) {
 			if strings.HasPrefix(name, prefix) && !strings.ContainsFunc(name, specialInShell) && len(names) < maxCompletions {
 				names = append(names, name)

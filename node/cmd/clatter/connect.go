@@ -165,6 +165,7 @@ func (a *app) clientConfig() (node.Config, error) {
 			return node.Config{}, usageErrorf("--addr: %w", err)
 		}
 	}
+
 	cfg, err := a.conn.config()
 	if err != nil {
 		return cfg, err
@@ -172,6 +173,7 @@ func (a *app) clientConfig() (node.Config, error) {
 	if err := checkSecretFile(cfg.SecretFile); err != nil {
 		return cfg, err
 	}
+
 	cfg.Join, cfg.ClientOnly, cfg.Logger = seeds, true, slog.New(slog.DiscardHandler)
 	if a.usesTCP() {
 		cfg.TCP = node.TCPAlways
@@ -179,6 +181,7 @@ func (a *app) clientConfig() (node.Config, error) {
 	if a.verbose {
 		cfg.Logger = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
+
 	if cfg.TLS == nil {
 		cfg.Name = clientName()
 	} else {
@@ -223,6 +226,7 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 		if slices.ContainsFunc(slices.Collect(a.members.Members()), func(m membership.Member) bool { return m.State != membership.StateFailed }) {
 			return nil
 		}
+
 		if err := a.refusal(ctx); err != nil {
 			return withExit(exitRefused, err)
 		}
@@ -239,6 +243,7 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 			return withExit(exitUnavailable, fmt.Errorf("no node answers at %s: check the address, that the node is running, and %s: %w",
 				strings.Join(seeds, ", "), a.portAdvice(), context.Cause(ctx)))
 		}
+
 		select {
 		case <-changed:
 		case <-time.After(100 * time.Millisecond):

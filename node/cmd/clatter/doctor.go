@@ -72,6 +72,7 @@ type diagnosis struct {
 
 func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (err error) {
 	d := diagnosis{Findings: findings, Healthy: !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Severity != doctor.Note })}
+
 	var paragraphs []*table
 	flags, advises := a.connectionFlags(), false
 	for i := range findings {
@@ -83,11 +84,13 @@ func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (
 		t.add(" ", f.Action)
 		paragraphs = append(paragraphs, t)
 	}
+
 	if advises && a.flags.Changed("secret") {
 		t := newTable()
 		t.add("The secret is not shown. Add --secret to these commands, or set CLATTER_SECRET.")
 		paragraphs = append(paragraphs, t)
 	}
+
 	if d.Healthy {
 		verdict := "No problems found"
 		if slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == doctor.CheckDelay }) {
@@ -98,6 +101,7 @@ func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (
 			display.Quote(status.Cluster), status.Leader, counted(len(status.Voters), "voter"), counted(status.MembersAlive, "live member")), green})
 		paragraphs = append(paragraphs, t)
 	}
+
 	if err := a.print(d, paragraphs...); err != nil || d.Healthy {
 		return err
 	}

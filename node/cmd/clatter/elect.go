@@ -20,6 +20,7 @@ func electCommand(a *app) *cobra.Command {
 		value      string
 		preference uint32
 	)
+
 	cmd := &cobra.Command{
 		Use:   "elect NAME [flags] -- COMMAND [ARG...]",
 		Short: "Run a program as the leader of an election",
@@ -35,12 +36,14 @@ program gets the election's name in $CLATTER_ELECTION and its epoch in $CLATTER_
 				if err != nil {
 					return lease{}, err
 				}
+
 				env := []string{"CLATTER_ELECTION=" + args[0], fmt.Sprint("CLATTER_TOKEN=", l.Epoch())}
 				return lease{env: env, ctx: l.Context(), release: l.Resign}, nil
 			}
 			return r.run(cmd, "election", args)
 		},
 	}
+
 	r.configure(cmd)
 	cmd.Flags().StringVar(&value, "value", "", "`text` that observers see, such as an address (default the program, host and process ID)")
 	cmd.Flags().Uint32Var(&preference, "preference", 0, "candidates with a higher `score` go first")

@@ -92,6 +92,7 @@ func kvGetCommand(a *app) *cobra.Command {
 			if ttl {
 				return a.printTTL(ctx, n, args[0])
 			}
+
 			e, err := n.KV("").Get(ctx, args[0])
 			switch {
 			case err != nil:
@@ -108,6 +109,7 @@ func kvGetCommand(a *app) *cobra.Command {
 			return err
 		}),
 	}
+
 	cmd.Flags().BoolVar(&msgpack, "msgpack", false, msgpackUsage)
 	cmd.Flags().BoolVar(&ttl, "ttl", false, "print the time until the key expires instead of its value")
 	cmd.MarkFlagsMutuallyExclusive("ttl", "msgpack")
@@ -138,6 +140,7 @@ func kvPutCommand(a *app) *cobra.Command {
 		ifAbsent, msgpack  bool
 		keepTTL, keepValue bool
 	)
+
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Set a key",
 		Long: `Set a key. Without VALUE, or with "-", the value is read byte for byte from standard input.`,
@@ -160,6 +163,7 @@ func kvPutCommand(a *app) *cobra.Command {
 			if keepTTL {
 				opts = append(opts, kv.KeepTTL())
 			}
+
 			if keepValue {
 				if len(args) > 1 || ttl == 0 {
 					return usageErrorf("--keep-value only renews a TTL: give --ttl, and no value")
@@ -169,6 +173,7 @@ func kvPutCommand(a *app) *cobra.Command {
 					return a.reportPut(ctx, n, "Renewed", args[0], rev, err)
 				})(cmd, args)
 			}
+
 			limit := kv.MaxValue
 			if msgpack {
 				limit = maxJSONInput
@@ -182,12 +187,14 @@ func kvPutCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return a.online(func(ctx context.Context, n *node.Node, _ []string) error {
 				rev, err := n.KV("").Put(ctx, args[0], value, opts...)
 				return a.reportPut(ctx, n, "Set", args[0], rev, err)
 			})(cmd, args)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringVarP(&file, "file", "f", "", "read the value from this `file`")
 	flags.DurationVar(&ttl, "ttl", 0, "delete the key after this time")
@@ -196,6 +203,7 @@ func kvPutCommand(a *app) *cobra.Command {
 	flags.BoolVar(&msgpack, "msgpack", false, "read the value as JSON and store it as msgpack, for kv.Map")
 	flags.BoolVar(&keepTTL, "keep-ttl", false, "if the key exists, keep its TTL and its session; --ttl then applies only to a new key")
 	flags.BoolVar(&keepValue, "keep-value", false, "keep the value of an existing key, and only give it the new --ttl")
+
 	cmd.MarkFlagsMutuallyExclusive("if-absent", "if-rev")
 	for _, name := range []string{"keep-ttl", "file", "msgpack", "if-absent"} {
 		cmd.MarkFlagsMutuallyExclusive("keep-value", name)
@@ -224,6 +232,7 @@ func kvDeleteCommand(a *app) *cobra.Command {
 		prefix bool
 		ifRev  uint64
 	)
+
 	cmd := &cobra.Command{
 		Use: "del KEY", Aliases: []string{"delete", "rm"}, Short: "Delete a key, or all keys with a prefix",
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(keyNames),
@@ -234,10 +243,12 @@ func kvDeleteCommand(a *app) *cobra.Command {
 				}
 				return a.streaming(a.deletePrefix)(cmd, args)
 			}
+
 			var opts []kv.PutOption
 			if cmd.Flags().Changed("if-rev") {
 				opts = append(opts, kv.IfRev(kv.Rev(ifRev)))
 			}
+
 			return a.online(func(ctx context.Context, n *node.Node, _ []string) error {
 				rev, err := n.KV("").Delete(ctx, args[0], opts...)
 				if err == nil && rev == 0 {
@@ -246,11 +257,13 @@ func kvDeleteCommand(a *app) *cobra.Command {
 				if err != nil {
 					return kvError(err)
 				}
+
 				inside.Audit(ctx, n, audit.DeleteKey, args[0])
 				return a.printLine(deletedKeys{1}, "Deleted %s.", display.Quote(args[0]))
 			})(cmd, args)
 		},
 	}
+
 	cmd.Flags().BoolVar(&prefix, "prefix", false, "delete all keys that begin with KEY, after asking")
 	cmd.Flags().Uint64Var(&ifRev, "if-rev", 0, "exit with 5 unless the key has this `revision`")
 	cmd.MarkFlagsMutuallyExclusive("prefix", "if-rev")
@@ -272,10 +285,12 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 	if len(entries) == 0 {
 		return withExit(exitNotFound, fmt.Errorf("no key begins with %s", display.Quote(prefix)))
 	}
+
 	what := fmt.Sprintf("%s with the prefix %s", countOf(len(entries), "key"), display.Quote(prefix))
 	if err := a.confirm(ctx, "Delete %s", what); err != nil {
 		return err
 	}
+
 	done := 0
 	for batch := range slices.Chunk(entries, kv.MaxOps) {
 		ctx, cancel := a.bounded(ctx)
@@ -291,17 +306,20 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 		} else if err != nil {
 			return err
 		}
+
 		if done == 0 {
 			inside.Audit(context.WithoutCancel(ctx), n, audit.DeletePrefix, prefix)
 		}
 		done += len(batch)
 	}
+
 	return a.printLine(deletedKeys{done}, "Deleted %s.", what)
 }
 
 func kvListCommand(a *app) *cobra.Command {
 	var children, msgpack bool
 	var part keyRange
+
 	cmd := &cobra.Command{
 		Use: "ls [PREFIX]", Aliases: []string{"list"}, Short: "List keys",
 		Example: "  clatter kv ls orders/ --start orders/2030 --end orders/2031\n  clatter kv ls log/ --reverse --limit 20",
@@ -313,6 +331,7 @@ func kvListCommand(a *app) *cobra.Command {
 			} else if part != (keyRange{}) {
 				entries = part.scan(ctx, n.KV(""), optionalArg(args))
 			}
+
 			all, t := []keyView{}, newTable("KEY", "BYTES", "REV", "VALUE")
 			t.empty = "No keys."
 			for e, err := range entries {
@@ -329,6 +348,7 @@ func kvListCommand(a *app) *cobra.Command {
 					t.add(e.Key, len(e.Value), e.Rev, preview(e.Value))
 				}
 			}
+
 			if part.last != "" {
 				defer a.noteMore("--after", part.last)
 			}
@@ -336,6 +356,7 @@ func kvListCommand(a *app) *cobra.Command {
 		}),
 		PreRunE: part.check,
 	}
+
 	cmd.Flags().BoolVar(&children, "children", false, "treat PREFIX as a directory, and list only what is directly in it")
 	part.addFlags(cmd)
 	cmd.Flags().BoolVar(&msgpack, "msgpack", false, msgpackUsage)
@@ -347,10 +368,12 @@ func kvWatchCommand(a *app) *cobra.Command {
 		initial, exact, msgpack bool
 		from                    uint64
 	)
+
 	cmd := &cobra.Command{
 		Use: "watch [PREFIX]", Short: "Print each change of the keys with a prefix, until interrupted",
 		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(keyNames),
 	}
+
 	cmd.RunE = a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
 		start := kv.Resync()
 		if cmd.Flags().Changed("from") {
@@ -360,6 +383,7 @@ func kvWatchCommand(a *app) *cobra.Command {
 		if exact {
 			watch = n.KV("").WatchKey
 		}
+
 		for c, err := range watch(ctx, optionalArg(args), start) {
 			switch {
 			case interrupted(ctx):
@@ -381,6 +405,7 @@ func kvWatchCommand(a *app) *cobra.Command {
 		}
 		return nil
 	})
+
 	flags := cmd.Flags()
 	flags.BoolVar(&initial, "initial", false, "print the existing keys first")
 	flags.BoolVar(&exact, "exact", false, "watch only the key PREFIX, and not the longer keys that begin with it")

@@ -115,6 +115,7 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 	if err := errors.Join(r.checkFlags(cmd), session.CheckName(kind, args[0])); err != nil {
 		return err
 	}
+
 	supervise.KeepIgnored()
 	r.what = kind + " " + display.Quote(args[0])
 	path, err := exec.LookPath(args[1])
@@ -123,6 +124,7 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 	} else if err != nil {
 		return withExit(exitCannotRun, err)
 	}
+
 	ctx := cmd.Context()
 	reaching, cancel := r.reaching(ctx)
 	n, err := r.join(reaching)
@@ -133,11 +135,13 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	for {
 		result, lost, err := r.once(ctx, n, &supervise.Command{Path: path, Args: args[1:], Grace: r.grace})
 		if _, ok := errors.AsType[*supervise.StartError](err); ok {
 			return withExit(exitCannotRun, err)
 		}
+
 		switch {
 		case err != nil:
 			if r.wait > 0 && !r.given("timeout") {
@@ -211,6 +215,7 @@ func (r *leasedRun) await(ctx context.Context, n *node.Node) (l lease, s *sessio
 		ctx, cancel = context.WithTimeout(ctx, r.wait)
 		defer cancel()
 	}
+
 	for err == nil {
 		done = s.Running()
 		if l, err = r.acquire(ctx, n, s); err == nil {
@@ -222,6 +227,7 @@ func (r *leasedRun) await(ctx context.Context, n *node.Node) (l lease, s *sessio
 			s, err = n.Session(ctx, r.ttl)
 		}
 	}
+
 	// No outcome is unknown here: the program has not run, and a request ends with its session.
 	taken, locked := errors.AsType[*lock.LockedError](err)
 	size, mismatch := errors.AsType[*lock.MismatchError](err)

@@ -21,6 +21,7 @@ func lockCommand(a *app) *cobra.Command {
 		noWait, shared bool
 		permits        int
 	)
+
 	cmd := &cobra.Command{
 		Use:   "lock NAME [flags] -- COMMAND [ARG...]",
 		Short: "Run a program under a lock",
@@ -35,6 +36,7 @@ the lock's name in $CLATTER_LOCK and its fencing token in $CLATTER_TOKEN.
 			if cmd.Flags().Changed("permits") && (permits < 1 || permits > lock.MaxPermits) {
 				return usageErrorf("--permits %d: use 1 to %d", permits, lock.MaxPermits)
 			}
+
 			r.acquire = func(ctx context.Context, n *node.Node, s *session.Session) (l lease, err error) {
 				opts := []lock.Option{lock.WithSession(s), lock.WithOwner(cmp.Or(label, ownerLabel(args[1])))}
 				if noWait {
@@ -43,6 +45,7 @@ the lock's name in $CLATTER_LOCK and its fencing token in $CLATTER_TOKEN.
 					ctx, cancel = a.bounded(ctx)
 					defer cancel()
 				}
+
 				var h *lock.Hold
 				switch {
 				case permits > 0:
@@ -55,15 +58,18 @@ the lock's name in $CLATTER_LOCK and its fencing token in $CLATTER_TOKEN.
 				if err != nil {
 					return l, err
 				}
+
 				l = lease{ctx: h.Context(), asked: h.RevokeRequested(), release: h.Unlock}
 				for name, token := range h.Tokens() { // there is one; a permit is named NAME#NUMBER
 					l.env = []string{"CLATTER_LOCK=" + name, fmt.Sprint("CLATTER_TOKEN=", token)}
 				}
 				return l, nil
 			}
+
 			return r.run(cmd, "lock", args)
 		},
 	}
+
 	r.configure(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&label, "owner", "", "`text` that others see as the holder (default the program, host and process ID)")

@@ -71,15 +71,18 @@ func locksListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			all, t := []lockView{}, newTable("NAME", "KIND", "WAITERS", "HELD", "TOKEN", "HOLDERS")
 			t.empty = "No locks are in use."
 			if contended {
 				t.empty = "Nobody waits for a lock."
 			}
+
 			for i, info := range slices.Concat(locks, semaphores) {
 				if info.Waiting == 0 && (contended || inspect.HidesLock(optionalArg(args), info.Name)) {
 					continue
 				}
+
 				l, held, token := lockView{"lock", info}, "", ""
 				if i >= len(locks) {
 					l.Kind = kindSemaphore
@@ -90,9 +93,11 @@ func locksListCommand(a *app) *cobra.Command {
 				all = append(all, l)
 				t.add(l.Name, l.describe(), l.Waiting, held, token, l.holders())
 			}
+
 			return a.print(all, t)
 		}),
 	}
+
 	cmd.Flags().BoolVar(&contended, "contended", false, "only those with waiters")
 	return cmd
 }

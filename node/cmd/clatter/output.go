@@ -166,6 +166,7 @@ func (t *table) lines(colored bool) []string {
 	if t.empty != "" && (len(t.rows) == 0 || (t.header && len(t.rows) == 1)) {
 		return []string{display.Text(t.empty)}
 	}
+
 	var widths []int
 	for _, row := range t.rows {
 		for i, c := range row {
@@ -177,6 +178,7 @@ func (t *table) lines(colored bool) []string {
 			}
 		}
 	}
+
 	lines := make([]string, len(t.rows))
 	for r, row := range t.rows {
 		var line strings.Builder

@@ -106,6 +106,7 @@ func queuesShowCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			facts, s := newTable(), q.Settings
 			facts.add("Ever succeeded", q.Succeeded)
 			facts.add("Ever failed", q.Failed)
@@ -118,11 +119,13 @@ func queuesShowCommand(a *app) *cobra.Command {
 			addQueueLimits(facts, &s)
 			facts.add("Retention", s.Retention)
 			facts.add("Dead retention", s.DeadRetention)
+
 			workers := newTable("WORKER", "RUNNING", "WANTS")
 			workers.empty = "No workers."
 			for _, w := range q.Nodes {
 				workers.add(w.Node, w.Running, w.Wants)
 			}
+
 			return a.print(q, queuesTable(q.Queue), facts, workers, schedulesTable(q.Crons))
 		})),
 	}
@@ -171,6 +174,7 @@ func queuesDeleteCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			name, unfinished := display.Quote(q.Name), unfinishedTasks(&q.Queue)
 			content := fmt.Sprintf("%s, %s and %s", countOf(unfinished, "unfinished task"), countOf(q.Dead, "dead task"), countOf(q.Schedules, "schedule"))
 			switch {
@@ -182,6 +186,7 @@ func queuesDeleteCommand(a *app) *cobra.Command {
 			if err := a.confirm(ctx, "Delete queue %s with %s", name, content); err != nil {
 				return err
 			}
+
 			ctx, cancel = a.bounded(ctx)
 			defer cancel()
 			if err := in.Delete(ctx, q.Name, force); err != nil {
@@ -190,6 +195,7 @@ func queuesDeleteCommand(a *app) *cobra.Command {
 			return a.printLine(q.Queue, "Deleted queue %s.", name)
 		})),
 	}
+
 	cmd.Flags().BoolVar(&force, "force", false, "also if it has unfinished tasks, dead tasks or schedules")
 	return cmd
 }

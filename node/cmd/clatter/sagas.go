@@ -111,6 +111,7 @@ func sagasShowCommand(a *app) *cobra.Command {
 			if err != nil {
 				return sagaExit(err)
 			}
+
 			state := inspect.ToJSON(r.State)
 			t := newTable()
 			t.add("Saga", r.Saga)
@@ -134,6 +135,7 @@ func sagasShowCommand(a *app) *cobra.Command {
 			t.add("Started", r.Started)
 			t.add("Updated", r.Updated)
 			t.add("State", string(state))
+
 			return a.print(struct {
 				saga.RunInfo
 				State json.RawMessage `json:"state"`

@@ -99,6 +99,7 @@ func sagasSkipCommand(a *app) *cobra.Command {
 func sagasAbortCommand(a *app) *cobra.Command {
 	var reason string
 	var force bool
+
 	cmd := &cobra.Command{
 		Use: "abort SAGA RUN", Short: "Turn a run back and undo its steps", Args: cobra.ExactArgs(2),
 		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
@@ -109,12 +110,14 @@ func sagasAbortCommand(a *app) *cobra.Command {
 			if err != nil {
 				return sagaExit(err)
 			}
+
 			if r.Undo {
 				if r.Status == saga.Stuck {
 					a.warn("the run is stuck while undoing step %s, and only a redrive or a skip lets it continue", display.Quote(r.Step))
 				}
 				return a.printLine(sagaAction{name, id, "none"}, "run %s of saga %s has turned back already", display.Quote(id), display.Quote(name))
 			}
+
 			abort, risk := in.Abort, ""
 			if force {
 				abort, risk = in.ForceUndo, ", even past its point of no return"
@@ -124,6 +127,7 @@ func sagasAbortCommand(a *app) *cobra.Command {
 					return err
 				}
 			}
+
 			writing, cancel := a.bounded(ctx)
 			defer cancel()
 			if err := abort(writing, name, id, reason); err != nil {
@@ -132,6 +136,7 @@ func sagasAbortCommand(a *app) *cobra.Command {
 			return a.printLine(sagaAction{name, id, "abort"}, "aborted run %s of saga %s; its workers undo the steps", display.Quote(id), display.Quote(name))
 		}),
 	}
+
 	cmd.Flags().StringVar(&reason, "reason", "", "why, as the run's error will say")
 	cmd.Flags().BoolVar(&force, "force", false, "also from the final step on; the effects of steps without an Undo remain")
 	return cmd

@@ -72,6 +72,7 @@ func (a *app) drainInstances(ctx context.Context, n *node.Node, name, which, rea
 		all, err := catalog.Lookup(ctx, name, service.Unhealthy())
 		return slices.DeleteFunc(all, func(in service.Instance) bool { return in.Node != which && !strings.EqualFold(in.Addr, which) }), err
 	}
+
 	instances, err := selected()
 	if err != nil {
 		return err
@@ -79,6 +80,7 @@ func (a *app) drainInstances(ctx context.Context, n *node.Node, name, which, rea
 	if len(instances) == 0 {
 		return withExit(exitNotFound, fmt.Errorf("service %s has no instance with the address or node %s: 'clatter services' lists them", display.Quote(name), display.Quote(which)))
 	}
+
 	act := audit.DrainService
 	if reason == "" {
 		act = audit.UndrainService
@@ -89,6 +91,7 @@ func (a *app) drainInstances(ctx context.Context, n *node.Node, name, which, rea
 		}
 		inside.Audit(ctx, n, act, in.Name+"/"+in.Addr)
 	}
+
 	if instances, err = selected(); err != nil {
 		return err
 	}

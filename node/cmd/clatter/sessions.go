@@ -30,6 +30,7 @@ func sessionsListCommand(a *app) *cobra.Command {
 				return err
 			}
 			all = slices.DeleteFunc(all, func(s session.Info) bool { return s.Node == n.Name() || (of != "" && s.Node != of) })
+
 			t := newTable("ID", "NODE", "TTL", "LEFT", "AGE", "HOLDS", "WAITS", "STATE")
 			t.empty = "No sessions."
 			for _, s := range all {
@@ -41,6 +42,7 @@ func sessionsListCommand(a *app) *cobra.Command {
 				}
 				t.add(s.ID, s.Node, s.TTL, s.Left, ageOf(s.Since), s.Holds, s.Waits, state)
 			}
+
 			if err := a.print(all, t); err != nil {
 				return err
 			}
@@ -50,6 +52,7 @@ func sessionsListCommand(a *app) *cobra.Command {
 			return nil
 		}),
 	}
+
 	cmd.Flags().StringVar(&of, "node", "", "only the sessions of the node with this `name`")
 	return cmd
 }
@@ -59,6 +62,7 @@ func sessionsCloseCommand(a *app) *cobra.Command {
 	ids := func(ctx context.Context, n *node.Node, _ []string, _ string) []string {
 		return namesOf(n.Admin().Sessions(ctx), func(s session.Info) string { return s.ID.String() })
 	}
+
 	cmd := &cobra.Command{
 		Use: "close ID", Short: "End a session, with its locks, leaderships, ephemeral keys and task claims",
 		Long: `End a session. Its owner is told to stop, and what it holds is free when the owner has
@@ -69,6 +73,7 @@ stopped or the lease has ended.`,
 			if id.UnmarshalText([]byte(strings.TrimPrefix(args[0], "0x"))) != nil {
 				return usageErrorf("%s is not a session ID: 'clatter sessions' lists them", display.Quote(args[0]))
 			}
+
 			s, err := a.findSession(ctx, n, id)
 			if err == nil {
 				err = a.confirm(ctx, "Close session %s of %s, which has %s and %s", id, s.Node, countOf(s.Holds, "hold"), countOf(s.Waits, "wait"))
@@ -78,6 +83,7 @@ stopped or the lease has ended.`,
 				defer cancel()
 				err = n.Admin().CloseSession(ctx, id, reason)
 			}
+
 			if errors.Is(err, session.ErrNotFound) {
 				return withExit(exitNotFound, err)
 			} else if err != nil {
@@ -86,6 +92,7 @@ stopped or the lease has ended.`,
 			return a.printLine(s, "Closed session %s of %s.", id, s.Node)
 		}),
 	}
+
 	cmd.Flags().StringVar(&reason, "reason", operatorReason, "`text` that the owner is told")
 	return cmd
 }

@@ -114,6 +114,7 @@ func (s *clusterStatus) table() *table {
 	if s.State == nil {
 		return t
 	}
+
 	if s.State.Stale {
 		t.add("State", cell{"stale: the figures below may be out of date", yellow})
 	}
@@ -122,6 +123,7 @@ func (s *clusterStatus) table() *table {
 	t.add("Elections", fmt.Sprintf("%d in use", s.State.Elections.Used))
 	t.add("Sessions", s.State.Sessions.Total)
 	t.add("Queues", s.State.Queues.Total)
+
 	var ready, running, dead int
 	for _, q := range s.State.Queues.First {
 		ready, running, dead = ready+q.Ready, running+q.Running, dead+q.Dead
@@ -131,6 +133,7 @@ func (s *clusterStatus) table() *table {
 		tasks += fmt.Sprintf(" in the %d busiest queues", listed)
 	}
 	t.add("Tasks", tasks)
+
 	for _, l := range s.State.Limits {
 		if l.Name == node.LimitMemoryBytes {
 			t.add("Memory", fmt.Sprintf("%s of %s", byteSize(l.Used), byteSize(l.Max)))

@@ -191,6 +191,7 @@ func (a *app) printTask(t *inspect.Task) error {
 	if p := t.Progress; p != nil {
 		facts.add("Progress", fmt.Sprintf("%d of %d %s", p.Done, p.Total, p.Note))
 	}
+
 	tables := []*table{facts}
 	if len(t.Failures) > 0 {
 		failures := newTable("ATTEMPT", "FAILED", "NODE", "ERROR")
@@ -199,6 +200,7 @@ func (a *app) printTask(t *inspect.Task) error {
 		}
 		tables = append(tables, failures)
 	}
+
 	err := a.print(t, tables...)
 	if err == nil && !a.wantsJSON() && t.Payload != nil {
 		err = a.printIndented("\nPayload:\n", t.Payload)

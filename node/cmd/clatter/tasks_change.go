@@ -59,6 +59,7 @@ func tasksCancelCommand(a *app) *cobra.Command {
 	var s taskSelection
 	var reason string
 	unfinished := []string{"ready", "scheduled", "retry", "waiting", "running"}
+
 	cmd := &cobra.Command{
 		Use: "cancel QUEUE [ID...]", Short: "Cancel unfinished tasks, including running ones",
 		Example: `  clatter tasks cancel mail d1f d20
@@ -66,20 +67,24 @@ func tasksCancelCommand(a *app) *cobra.Command {
   clatter tasks cancel mail --error "no such mailbox"`,
 		Args: argCount(1, -1), ValidArgsFunction: a.completeTask(unfinished...),
 	}
+
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		if len(args) == 2 && !filtersTasks(cmd) {
 			return a.cancelOne(ctx, in, args[0], args[1], reason)
 		}
+
 		if err := s.completeUnfinished(cmd, args[1:], unfinished...); err != nil {
 			return err
 		}
 		if err := a.confirmSweep(ctx, in, &s, "Cancel", args); err != nil {
 			return err
 		}
+
 		return a.sweep(ctx, in, &s, args, "Cancelled", stateChanged, func(ctx context.Context, queue string, f workqueue.Filter) (int, error) {
 			return in.CancelAll(ctx, queue, f, reason)
 		})
 	}))
+
 	s.addUnfinished(cmd, "all unfinished ones")
 	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	cmd.Flags().StringVar(&reason, "reason", operatorReason, "`text` that becomes the task's error")
@@ -221,6 +226,7 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 	if len(s.IDs) == 0 {
 		return nil
 	}
+
 	named, err := a.searchTasks(ctx, in, args[0], inspect.Search{IDs: args[1:]})
 	if err != nil {
 		return nil
@@ -229,6 +235,7 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 	if err != nil {
 		return nil
 	}
+
 	for _, id := range s.IDs {
 		hasID := func(t inspect.Task) bool { return t.ID == string(id) }
 		var why string
@@ -254,6 +261,7 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 		default:
 			why = fmt.Sprintf("is %s, not %s", named.Tasks[i].State, strings.Join(s.States, " or "))
 		}
+
 		reasons = append(reasons, fmt.Sprintf("task %s %s", display.Name(string(id)), why))
 	}
 	return reasons
@@ -333,6 +341,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
   clatter tasks purge mail --state ready,scheduled`,
 		Args: argCount(1, -1), ValidArgsFunction: a.completeTask(),
 	}
+
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		if err := s.complete(cmd, args[1:]); err != nil {
 			return err
@@ -340,6 +349,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		if err := rejectEmpty(cmd.Flags(), "state"); err != nil {
 			return err
 		}
+
 		isRunning := func(state string) bool { return strings.EqualFold(state, "running") }
 		switch {
 		case slices.ContainsFunc(s.States, isRunning):
@@ -350,11 +360,13 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		default:
 			s.States = []string{"dead"}
 		}
+
 		if err := a.confirmSweep(ctx, in, &s, "Delete", args); err != nil {
 			return err
 		}
 		return a.sweep(ctx, in, &s, args, "Purged", stateChanged, in.Purge)
 	}))
+
 	s.add(cmd)
 	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default dead, or any with IDs)")

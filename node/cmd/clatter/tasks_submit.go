@@ -97,6 +97,7 @@ func tasksSubmitCommand(a *app) *cobra.Command {
 		file         string
 		create, wait bool
 	)
+
 	cmd := &cobra.Command{
 		Use: "submit QUEUE [JSON]", Short: "Submit a task and print its ID",
 		Long: `Submit a task and print its ID. Without JSON, or with "-", the payload is read from
@@ -111,6 +112,7 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 			if err != nil {
 				return err
 			}
+
 			payload, err := a.readInput(cmd.Context(), "payload", args[1:], file, maxJSONInput)
 			if err == nil {
 				payload, err = jsonText(payload)
@@ -121,6 +123,7 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 			if string(bytes.TrimSpace(payload)) == "null" { // as jq prints for a missing key
 				a.warn("the payload is null, so the handler gets the zero value of its type")
 			}
+
 			return a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, _ []string) error {
 				submitting, cancel := a.bounded(ctx)
 				id, err := in.Submit(submitting, args[0], payload, create, opts...)
@@ -128,6 +131,7 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 				if err == nil {
 					inside.Audit(ctx, a.node, audit.Submit, args[0])
 				}
+
 				switch {
 				case errors.Is(err, workqueue.ErrNoQueue):
 					return fmt.Errorf("%w (--create creates it)", err)
@@ -142,6 +146,7 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 			}))(cmd, args)
 		},
 	}
+
 	flags := cmd.Flags()
 	options.add(flags)
 	flags.StringVarP(&file, "file", "f", "", "read the payload from this `file`")
@@ -154,11 +159,13 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 // awaitTask shows a task when it has finished. Only a --timeout that the user has set limits the wait.
 func (a *app) awaitTask(ctx context.Context, in *inspect.Inspector, queue, id string) error {
 	a.note("Submitted %s.", id)
+
 	waiting, cancel := ctx, func() {}
 	if a.given("timeout") {
 		waiting, cancel = a.bounded(ctx)
 	}
 	defer cancel()
+
 	explaining, stop := context.WithCancel(waiting)
 	var explainer sync.WaitGroup
 	explainer.Go(func() { a.explainWait(explaining, in, queue, id) })
@@ -174,6 +181,7 @@ func (a *app) awaitTask(ctx context.Context, in *inspect.Inspector, queue, id st
 		}
 		return withExit(exitUnavailable, err)
 	}
+
 	if err == nil {
 		err = a.printTask(&t)
 	}

@@ -95,6 +95,7 @@ func newTopFrame(cluster string, before, now *doctor.Survey) *topFrame {
 	if now.State == nil {
 		return f
 	}
+
 	var elapsed time.Duration
 	perSecond := func(from, to int) rate {
 		if elapsed <= 0 || to < from { // as after a restore
@@ -102,6 +103,7 @@ func newTopFrame(cluster string, before, now *doctor.Survey) *topFrame {
 		}
 		return new(float64(to-from) / elapsed.Seconds())
 	}
+
 	queues, locks := map[string]node.QueueReport{}, map[string]lock.Usage{}
 	if before != nil && before.State != nil && !f.Stale {
 		elapsed = now.Taken.Sub(before.Taken)
@@ -115,6 +117,7 @@ func newTopFrame(cluster string, before, now *doctor.Survey) *topFrame {
 			locks[l.Name] = l.Usage
 		}
 	}
+
 	for _, q := range now.State.Queues.First {
 		row := topQueue{QueueReport: q}
 		if was, known := queues[q.Name]; known {
@@ -122,6 +125,7 @@ func newTopFrame(cluster string, before, now *doctor.Survey) *topFrame {
 		}
 		f.Queues = append(f.Queues, row)
 	}
+
 	for _, l := range now.State.Locks.First {
 		row := topLock{Info: l}
 		if was, known := locks[l.Name]; known {

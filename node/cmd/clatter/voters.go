@@ -102,6 +102,7 @@ func (c voterChange) command(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			known := slices.Clone(raft.Superseded)
 			for _, m := range a.doctor(n).Members(raft) {
 				if m.Name == name && m.Note.NonVoter && (c.verb == "promote" || c.verb == "transfer") {
@@ -117,11 +118,13 @@ func (c voterChange) command(a *app) *cobra.Command {
 				}
 				return withExit(exitNotFound, fmt.Errorf("no node is named %s; %s", display.Quote(name), hint))
 			}
+
 			if c.question != "" {
 				if err := a.confirm(ctx, c.question, name); err != nil {
 					return err
 				}
 			}
+
 			ctx, cancel := a.boundedBy(ctx, voterChangeWait)
 			defer cancel()
 			if err := c.do(n.Admin(), ctx, name); err != nil {

@@ -34,11 +34,13 @@ func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg,
 		m.Rcode = dns.RcodeRefused
 		return
 	}
+
 	switch name, tag, isService := parseName(host); {
 	case host == zone && q.Qtype == dns.TypeSOA:
 		m.Answer = []dns.RR{soa()}
 	case host == zone || host == addrDomain || host == service.Domain+"." || (tag == "" && strings.HasPrefix(name, "_")):
 		// These have no records, but NXDOMAIN would tell resolvers that nothing is below them.
+
 	case isService:
 		exists, err := addService(ctx, c, name, tag, q, m, size/minRecord)
 		if err != nil {
@@ -48,6 +50,7 @@ func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg,
 		if !exists {
 			m.Rcode = dns.RcodeNameError
 		}
+
 	default:
 		raw, err := hex.DecodeString(strings.TrimSuffix(host, "."+addrDomain))
 		if ip, ok := netip.AddrFromSlice(raw); err != nil || !ok {
@@ -56,6 +59,7 @@ func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg,
 			m.Answer = []dns.RR{rr}
 		}
 	}
+
 	m.Authoritative = true
 	if len(m.Answer) == 0 {
 		m.Ns = []dns.RR{soa()} // limits how long the absence is cached

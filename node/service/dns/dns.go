@@ -32,6 +32,7 @@ import (
 func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var servers []*dns.Server
 	waiting := make(chan struct{}, maxWaiting)
 	if udp != nil {
@@ -48,6 +49,7 @@ func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.
 	if c == nil || len(servers) == 0 {
 		return fmt.Errorf("serve DNS: %w: it needs a catalogue and at least one socket", consensus.ErrInvalid)
 	}
+
 	errs := make([]error, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
@@ -57,6 +59,7 @@ func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.
 		})
 	}
 	wg.Wait()
+
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("serve DNS: %w", err)
 	}

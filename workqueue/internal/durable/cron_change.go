@@ -178,6 +178,7 @@ func (t *timetable) standBy() error {
 	if t.yielded.After(since) {
 		since = t.yielded
 	}
+
 	for waited := false; ; waited = true {
 		if err := t.learn(); err != nil || t.inForce() {
 			return err
@@ -186,6 +187,7 @@ func (t *timetable) standBy() error {
 			since = time.Unix(0, t.record.Since) // the ticks that it missed while it was cut off count
 			break
 		}
+
 		abandoned, err := t.abandoned()
 		if err != nil {
 			return err
@@ -197,6 +199,7 @@ func (t *timetable) standBy() error {
 			t.yielded = t.now()
 			return nil
 		}
+
 		if waited {
 			break
 		}
@@ -204,6 +207,7 @@ func (t *timetable) standBy() error {
 			return nil
 		}
 	}
+
 	err := t.resume(since)
 	if err == nil && t.inForce() {
 		t.log().Info("this node's definition of a schedule is in force again", "definition", t.description)

@@ -98,6 +98,7 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 	if d.engine.RemoteWorkers || d.isDeclared(worker) {
 		return nil
 	}
+
 	select {
 	case d.declared.turn <- struct{}{}:
 		defer func() { <-d.declared.turn }()
@@ -107,6 +108,7 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 	if d.isDeclared(worker) {
 		return nil
 	}
+
 	do, session := d.engine.Ledger.Do, d.engine.Ctx
 	if worker != nil {
 		do, session = worker.claimer.Do, worker.ctx
@@ -118,9 +120,11 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 		own.Events(d.engine.settingsChanged)
 		do, session = own.Do, own.Context()
 	}
+
 	d.declared.mu.Lock()
 	rank := d.declared.rank
 	d.declared.mu.Unlock()
+
 	// After an unknown outcome the next call sends the same declaration, which does no harm.
 	res, err := do(ctx, command.OpQueue, &command.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil, Rank: rank})
 	if err == nil {
@@ -133,6 +137,7 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 	if err != nil {
 		return err
 	}
+
 	legacy := len(res.Body) == 0
 	d.noteDeclared(session, worker != nil, legacy, change.Rank)
 	if legacy {
@@ -279,6 +284,7 @@ func (d *Queue) logChange(body []byte) {
 	if command.Decode(body, &change) != nil {
 		return
 	}
+
 	d.declared.mu.Lock()
 	logged := d.declared.logged
 	d.declared.logged = change.After
@@ -286,6 +292,7 @@ func (d *Queue) logChange(body []byte) {
 	if logged == change.After {
 		return
 	}
+
 	e, inForce := d.engine, SettingsOf(&change.After)
 	changes, overridden := e.changes(SettingsOf(&change.Before), inForce)
 	level, cause := slog.LevelInfo, "set_by"
@@ -295,6 +302,7 @@ func (d *Queue) logChange(body []byte) {
 	if change.Ended {
 		cause = "after_departure_of"
 	}
+
 	if changes != "" {
 		e.Go(func() {
 			e.Log.Log(e.Ctx, level, "the settings of a queue have changed", "queue", d.Name, "changes", changes, cause, change.Node)

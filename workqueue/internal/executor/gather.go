@@ -39,6 +39,7 @@ func (w *worker) fill() []*Job {
 	if first == nil {
 		return nil
 	}
+
 	jobs := []*Job{first}
 	narrowed := w.alone
 	w.alone = x.runsAlone(first)
@@ -49,17 +50,20 @@ func (w *worker) fill() []*Job {
 		w.weigh(size, 1)
 		x.Source.Refill()
 	}
+
 	due := time.Now().Add(w.pool.batch.Wait)
 	timer := time.NewTimer(w.pool.batch.Wait)
 	defer timer.Stop()
 	w.due = timer.C
 	defer func() { w.due, w.overdue = nil, false }()
+
 	for j := first; len(jobs) < size; jobs = append(jobs, j) {
 		w.weigh(size, len(jobs))
 		if wait := w.longestWait(j); wait < w.pool.batch.Wait && wait < time.Until(due) {
 			due = time.Now().Add(wait)
 			timer.Reset(wait)
 		}
+
 		var ready [1]*Job
 		if x.Pull(ready[:]) > 0 { // it joins even a batch that is due
 			j = ready[0]

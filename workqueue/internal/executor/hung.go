@@ -121,6 +121,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 	if x.closed.Load() {
 		return false
 	}
+
 	var found []hang
 	changed := false
 	x.mu.Lock()
@@ -129,12 +130,14 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 		if j == nil || w.pool.single || !chosen(w, j) {
 			continue
 		}
+
 		// The worker clears current and then reads suspect, so one of the two sees the other.
 		w.suspect.Store(true)
 		if w.current.Load() != j {
 			continue
 		}
 		some = true
+
 		if w.hang == nil {
 			t := w.slot.Load()
 			w.hang = &hang{job: j, batch: w.hungWith}
@@ -155,6 +158,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 			}
 			found = append(found, *w.hang)
 		}
+
 		if released && !w.hang.released {
 			w.hang.released, changed = true, true
 			x.setOnlySlot(w.hang, false)
@@ -162,6 +166,7 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 		}
 	}
 	x.mu.Unlock()
+
 	for _, h := range found {
 		if h.heldBack {
 			x.warn("held back", h.job, "a handler cannot stop until its strict pool has a free worker: if this recurs, give slow queues a lower Workers.N",
@@ -172,12 +177,14 @@ func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) (som
 			x.logBlocking(h.job, h.serial)
 			continue
 		}
+
 		effect := "its worker is not free"
 		if h.replaced {
 			effect = "another worker takes its place"
 		}
 		x.warn("ignoring", h.job, "a handler ignores the end of its ctx: "+effect, "it has not returned within "+x.Options.Lease.String())
 	}
+
 	if changed || len(found) > 0 {
 		x.Source.Refill()
 	}
@@ -204,16 +211,19 @@ func (w *worker) retired() bool {
 	if !w.suspect.Load() {
 		return false
 	}
+
 	x := w.executor
 	defer x.Source.Refill()
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	h := w.hang
 	w.hang, w.hungWith = nil, nil
 	w.suspect.Store(false)
 	if h == nil {
 		return false
 	}
+
 	for _, j := range h.jobs() {
 		x.hung[j.ID] = without(x.hung[j.ID], h)
 		if len(x.hung[j.ID]) == 0 {
@@ -227,6 +237,7 @@ func (w *worker) retired() bool {
 	if h.serial != "" {
 		w.pool.countHung(-1)
 	}
+
 	if h.replaced {
 		w.pool.extra--
 		x.extra.Add(-1)

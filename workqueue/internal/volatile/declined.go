@@ -141,6 +141,7 @@ func (v *Queue) tend() {
 	}
 	retry := a.retry
 	a.mu.Unlock()
+
 	for retried := time.Now(); ; {
 		if a.added.Swap(false) {
 			v.offerAll()
@@ -148,12 +149,14 @@ func (v *Queue) tend() {
 		if !v.engine.Sleep(tendEvery) {
 			return
 		}
+
 		// Many jobs are tried more seldom, which bounds the work per second.
 		if time.Since(retried) >= retry.Peek()+time.Duration(a.n.Load())*time.Millisecond {
 			v.retryDeclined()
 			retried = time.Now()
 			retry.Next()
 		}
+
 		a.mu.Lock()
 		if a.n.Load() == 0 {
 			a.tending, a.retry, a.tended = false, retry, time.Now()

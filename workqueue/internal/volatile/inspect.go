@@ -45,9 +45,11 @@ func (v *Queue) Info(id queuetype.TaskID) (Info, error) {
 			i.State, i.Attempts, i.Node, i.Err = res.State, res.Attempts, res.Node, res.Err
 			return nil
 		}
+
 		r, j := e.record, e.record.job
 		i.Attempts, i.Submitted, i.Payload = int(j.Attempt)-1, time.Unix(0, j.Submitted), j.Payload
 		i.Limits, i.Lost = j.OwnLimits(), j.Lost()
+
 		switch {
 		case r.state == isRunning:
 			i.State, i.Attempts, i.Node = "running", int(j.Attempt), v.engine.Self

@@ -130,10 +130,12 @@ type result struct {
 func measure(ctx context.Context, o order) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second+10**length)
 	defer cancel()
+
 	if o.Dir, err = os.MkdirTemp("", "compute"); err != nil {
 		return r, err
 	}
 	defer func() { err = cmp.Or(err, os.RemoveAll(o.Dir)) }()
+
 	children := make([]*child.Process, processes)
 	for i := range children {
 		if children[i], err = child.Start(ctx, nameOf(i), "", *procs); err != nil {
@@ -141,12 +143,14 @@ func measure(ctx context.Context, o order) (r result, err error) {
 		}
 		defer children[i].Stop()
 	}
+
 	started := map[int]bool{}
 	for range 3 { // see order
 		reports, err := step(children, o)
 		if err != nil {
 			return r, err
 		}
+
 		r.attempts = nil
 		for _, one := range reports {
 			r.took, r.cancelled, r.attempts = max(r.took, one.Took), r.cancelled+one.Cancelled, append(r.attempts, len(one.Started))
@@ -158,6 +162,7 @@ func measure(ctx context.Context, o order) (r result, err error) {
 			}
 		}
 	}
+
 	if want := len(tasksOf(o.Workload, o.Total)); len(started) != want {
 		return r, fmt.Errorf("%d of %d tasks have run", len(started), want)
 	}

@@ -61,6 +61,7 @@ func work(ctx context.Context) error {
 	orders := child.Orders[order]()
 	w := &worker{order: <-orders}
 	w.tasks = tasksOf(w.Workload, w.Total)
+
 	run := w.runPool
 	if w.Mode == pools {
 		w.tasks = shareOf(w.tasks, w.Process)
@@ -73,6 +74,7 @@ func work(ctx context.Context) error {
 	if err := child.Report(report{}); err != nil {
 		return err
 	}
+
 	<-orders
 	began := time.Now()
 	if err := run(ctx); err != nil {
@@ -81,6 +83,7 @@ func work(ctx context.Context) error {
 	if err := child.Report(report{Took: time.Since(began)}); err != nil {
 		return err
 	}
+
 	<-orders
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,12 +126,14 @@ func (w *worker) join(ctx context.Context) error {
 	if w.Verbose {
 		logs = os.Stderr
 	}
+
 	name := nameOf(w.Process)
 	cfg := node.Config{Name: name, Dir: filepath.Join(w.Dir, name), Expect: processes, Logger: slog.New(slog.NewTextHandler(logs, nil)).With("at", name)}
 	for i := range processes {
 		cfg.Join = append(cfg.Join, fmt.Sprint("127.0.0.1:", w.Port+i))
 	}
 	cfg.Listen = cfg.Join[w.Process]
+
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return err
@@ -136,6 +141,7 @@ func (w *worker) join(ctx context.Context) error {
 	if err := n.Ready(ctx); err != nil {
 		return err
 	}
+
 	if w.queue, err = workqueue.Open[task](n, "compute", workqueue.Config{Mode: modes[w.Mode]}); err != nil {
 		return err
 	}
@@ -145,6 +151,7 @@ func (w *worker) join(ctx context.Context) error {
 			return w.attempt(ctx, t.Payload)
 		}, workqueue.Workers{N: w.Workers})
 	}()
+
 	select {
 	case err := <-ended:
 		return errors.Join(errors.New("the workers have stopped"), err)

@@ -27,23 +27,31 @@ func TestElectionLoopKeepsCampaigning(t *testing.T) {
 				return context.Cause(ctx)
 			}
 		}
+
 		c := startLoop(t, runCompactor)
 		var last lock.Token
 		leadsAgain := func(after string) {
 			c.await("a new epoch after "+after, func() bool { return leading.get() > last })
 			last = leading.get()
 		}
+
 		leadsAgain("the start")
+
 		faults <- func() error { return errors.New("disk full") }
 		leadsAgain("an error")
+
 		faults <- func() error { panic("bug") }
 		leadsAgain("a panic")
+
 		faults <- func() error { return nil }
 		leadsAgain("the job's end")
+
 		c.backUp()()
 		leadsAgain("a restore")
+
 		c.loseQuorum(func() { require.Zero(t, leading.get(), "the job runs without a quorum") })
 		leadsAgain("a lost quorum")
+
 		c.cancel()
 		require.NoError(t, c.result())
 	})

@@ -46,12 +46,14 @@ func TestWorkerKeepsWorking(t *testing.T) {
 			}
 			return nil
 		}
+
 		c := startLoop(t, runMailer)
 		queue := func() *workqueue.Queue[Email] {
 			q, err := openEmails(c.Node(1))
 			require.NoError(t, err)
 			return q
 		}
+
 		// ends submits a task, injects the fault once its handler has started, and checks its end.
 		ends := func(subject string, fault func(), state string, wantCalls int64) {
 			calls.Store(0)
@@ -60,8 +62,10 @@ func TestWorkerKeepsWorking(t *testing.T) {
 				id, err = queue().Submit(t.Context(), Email{Subject: subject})
 			}
 			require.NoError(t, err)
+
 			c.await("the handler", func() bool { return calls.Load() > 0 })
 			fault()
+
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 			defer cancel()
 			result, err := queue().Wait(ctx, id)
@@ -69,6 +73,7 @@ func TestWorkerKeepsWorking(t *testing.T) {
 			require.Equal(t, state, result.State, subject)
 			require.Equal(t, wantCalls, calls.Load(), subject)
 		}
+
 		none := func() {}
 		ends("error", none, "done", 2)
 		ends("panic", none, "done", 2)
@@ -76,6 +81,7 @@ func TestWorkerKeepsWorking(t *testing.T) {
 		ends("hang", func() { c.backUp()() }, "done", 2)
 		ends("hang", func() { c.loseQuorum(none) }, "done", 2)
 		ends("hello", none, "done", 1)
+
 		c.cancel()
 		require.NoError(t, c.result())
 	})

@@ -58,12 +58,14 @@ func checkWatches(h *History, fail report) {
 			fail("a write has two revisions", same...)
 		}
 	}
+
 	byRevision := group(changes, byN)
 	for _, same := range byRevision {
 		if len(group(same, byValue)) > 1 || len(group(same, byKey)) > 1 {
 			fail("a revision has two writes", same...)
 		}
 	}
+
 	revisions := slices.Sorted(maps.Keys(byRevision))
 	for _, stream := range group(h.ok(event.Change, event.Synced), byID) {
 		next, _ := slices.BinarySearch(revisions, stream[0].N+1)

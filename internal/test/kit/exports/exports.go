@@ -96,6 +96,7 @@ func (l *lister) addType(name string, t types.Type, declared bool) {
 	if types.Comparable(t) {
 		l.add("%s is comparable", name)
 	}
+
 	switch u := t.Underlying().(type) {
 	case *types.Struct:
 		l.add("%s is a struct", name)
@@ -106,6 +107,7 @@ func (l *lister) addType(name string, t types.Type, declared bool) {
 				l.add("%s field %s %s", name, f.Name(), l.format(f.Type()))
 			}
 		}
+
 	case *types.Interface:
 		// Users may implement it, so it must not gain a method, unless it has an unexported one.
 		var methods []string
@@ -116,9 +118,11 @@ func (l *lister) addType(name string, t types.Type, declared bool) {
 		if open {
 			l.add("%s has exactly the methods %v", name, methods)
 		}
+
 	default:
 		l.add("%s is %s", name, l.format(u))
 	}
+
 	for receiver, t := range map[string]types.Type{"value": t, "pointer": types.NewPointer(t)} {
 		for m := range types.NewMethodSet(t).Methods() {
 			if m.Obj().Exported() {
@@ -143,10 +147,12 @@ func (l *lister) format(t types.Type) string {
 		default:
 			name = obj.Pkg().Path() + "." + name
 		}
+
 		if t.TypeArgs().Len() > 0 {
 			name += "[" + join(t.TypeArgs().Types(), l.format) + "]"
 		}
 		return name
+
 	case *types.Pointer:
 		return "*" + l.format(t.Elem())
 	case *types.Slice:

@@ -48,6 +48,7 @@ func reexec(t *testing.T) {
 	if err != nil {
 		t.Fatalf("find the test binary: %v", err)
 	}
+
 	var out bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), self, childArgs(t)...)
 	cmd.Env = append(os.Environ(), childEnv+"="+t.Name())
@@ -58,10 +59,12 @@ func reexec(t *testing.T) {
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: uid, Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}}
 	}
+
 	if err := cmd.Start(); err != nil {
 		t.Skipf("%s, which cannot be created here: %v", skipReason, err)
 	}
 	err = cmd.Wait()
+
 	reported := func(result string) bool { return strings.Contains(out.String(), "--- "+result+": "+t.Name()+" (") }
 	// Indented, so that tools do not read the child's result lines as those of this process.
 	log := "| " + strings.ReplaceAll(strings.TrimSpace(out.String()), "\n", "\n| ")
@@ -105,11 +108,13 @@ func configure() error {
 	if err != nil {
 		return err
 	}
+
 	// Every interface of a new namespace is down. This keeps a stray childEnv from
 	// reconfiguring the host's network.
 	if i := slices.IndexFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagUp != 0 }); i >= 0 {
 		return fmt.Errorf("interface %s is up, so the namespace is not new: unset %s", all[i].Name, childEnv)
 	}
+
 	lo, err := net.InterfaceByName("lo")
 	if err != nil {
 		return err
@@ -118,10 +123,12 @@ func configure() error {
 	if err := request(syscall.RTM_SETLINK, syscall.IfInfomsg{Index: int32(lo.Index), Flags: flags, Change: flags}); err != nil {
 		return fmt.Errorf("bring lo up: %w", err)
 	}
+
 	address := syscall.IfAddrmsg{Family: syscall.AF_INET, Prefixlen: 32, Index: uint32(lo.Index)}
 	if err := request(syscall.RTM_NEWADDR, address, attribute{syscall.IFA_LOCAL, Addr.As4()}); err != nil {
 		return fmt.Errorf("add the address %v: %w", Addr, err)
 	}
+
 	route := syscall.RtMsg{
 		Family: syscall.AF_INET, Dst_len: 4, Table: syscall.RT_TABLE_MAIN,
 		Protocol: syscall.RTPROT_BOOT, Scope: syscall.RT_SCOPE_LINK, Type: syscall.RTN_UNICAST,
@@ -151,6 +158,7 @@ func request[M syscall.IfInfomsg | syscall.IfAddrmsg | syscall.RtMsg](kind uint1
 		body = order.AppendUint16(body, uint16(syscall.SizeofRtAttr+len(a.value)))
 		body = append(order.AppendUint16(body, a.kind), a.value[:]...)
 	}
+
 	header, err := binary.Append(nil, order, syscall.NlMsghdr{
 		Len: uint32(syscall.SizeofNlMsghdr + len(body)), Type: kind,
 		Flags: syscall.NLM_F_REQUEST | syscall.NLM_F_ACK | syscall.NLM_F_CREATE,
@@ -158,6 +166,7 @@ func request[M syscall.IfInfomsg | syscall.IfAddrmsg | syscall.RtMsg](kind uint1
 	if err != nil {
 		return err
 	}
+
 	fd, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_RAW|syscall.SOCK_CLOEXEC, syscall.NETLINK_ROUTE)
 	if err != nil {
 		return err
@@ -166,6 +175,7 @@ func request[M syscall.IfInfomsg | syscall.IfAddrmsg | syscall.RtMsg](kind uint1
 	if err := syscall.Sendto(fd, append(header, body...), 0, &syscall.SockaddrNetlink{Family: syscall.AF_NETLINK}); err != nil {
 		return err
 	}
+
 	ack := make([]byte, os.Getpagesize())
 	n, _, err := syscall.Recvfrom(fd, ack, 0)
 	if err != nil {

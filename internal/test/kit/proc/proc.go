@@ -77,22 +77,26 @@ func launch(cmd *exec.Cmd, master io.Reader) (*Process, error) {
 	}
 	cmd.WaitDelay = 5 * time.Second // a child of the process may have inherited the pipes
 	dieWithParent(cmd)
+
 	started := make(chan error)
 	go func() {
 		// The kernel kills the process when the thread that started it ends, so keep the thread.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
+
 		err := cmd.Start()
 		started <- err
 		if err != nil {
 			return
 		}
+
 		if master != nil {
 			_, _ = io.Copy(&p.Stdout, master) // it ends with EIO when the last process closes the terminal
 		}
 		p.err = cmd.Wait()
 		close(p.exited)
 	}()
+
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start %v: %w", cmd, err)
 	}

@@ -34,6 +34,7 @@ func backlogCommand(ctx context.Context, n *node.Node, command, arg string) (str
 	if err != nil {
 		return "", err
 	}
+
 	switch command {
 	case "submit":
 		count, err := strconv.ParseInt(arg, 10, 64)
@@ -41,22 +42,28 @@ func backlogCommand(ctx context.Context, n *node.Node, command, arg string) (str
 			return "", err
 		}
 		return "null", submitNumbers(ctx, tasks, count)
+
 	case "schedule":
 		return "null", ticks.Cron(ctx, "seconds", workqueue.Every(time.Second), time.Time.Unix, workqueue.RunAll)
+
 	case "tasks":
 		return number(countAscending(ctx, tasks, false))
+
 	case "ticks": // "ticks with-gaps" allows missing ticks, but no repeated ones
 		if schedules, err := ticks.Crons(ctx); err != nil || len(schedules) != 1 {
 			return "", errors.Join(fmt.Errorf("found %d schedules instead of 1", len(schedules)), err)
 		}
 		return number(countAscending(ctx, ticks, arg == "with-gaps"))
+
 	case "hold": // four workers whose tasks never end
 		go func() {
 			log.Print(tasks.Handle(context.WithoutCancel(ctx), hold, workqueue.Workers{N: 4, Drain: time.Millisecond}))
 		}()
 		return "null", nil
+
 	case "held":
 		return number(held.Load(), nil)
+
 	case "drain":
 		return number(drain(ctx, tasks))
 	}

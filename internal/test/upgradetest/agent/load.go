@@ -203,6 +203,7 @@ func (l *load) audit(ctx context.Context, restored bool) {
 	store := l.n.KV("load/")
 	local := kv.AtLeast(must(store.Put(ctx, "audit", nil)))
 	eventually("the replica to catch up", func() bool { return errorOf(store.Get(ctx, "audit", local)) == nil })
+
 	keys, last := map[string]kv.Entry{}, 0
 	for _, e := range collect(store.Scan(ctx, "", local)) {
 		keys[e.Key] = e
@@ -212,6 +213,7 @@ func (l *load) audit(ctx context.Context, restored bool) {
 			last = token
 		}
 	}
+
 	payloads := map[wq.TaskID]string{}
 	sums, total, attempts := map[string]bool{}, must(l.n.Counter("rounds").Get(ctx)), int64(0)
 	for line := range strings.Lines(string(must(os.ReadFile(l.journal.Name())))) {
@@ -219,6 +221,7 @@ func (l *load) audit(ctx context.Context, restored bool) {
 		if !strings.HasSuffix(line, "\n") || len(fields) != 3 {
 			continue // a kill has cut it short
 		}
+
 		switch kind, id, result := fields[0], fields[1], fields[2]; kind {
 		case "put":
 			expectEqual("value of an acknowledged put", string(keys[id].Value), id)
@@ -238,11 +241,13 @@ func (l *load) audit(ctx context.Context, restored bool) {
 			}
 		}
 	}
+
 	// On a slow host there are more tasks and each read takes longer. Reading them one at a time
 	// would exceed the audit's deadline.
 	for tasks := range slices.Chunk(slices.Sorted(maps.Keys(payloads)), 128) {
 		concurrently(tasks, func(task wq.TaskID) { check(awaitEcho(ctx, l.durable, task, payloads[task])) })
 	}
+
 	expect(len(sums) > 0 && total <= attempts, "the counter is %d after %d increments, of which %d were acknowledged", total, attempts, len(sums))
 	eventually("all tasks to finish", func() bool {
 		s := must(l.durable.Stats(ctx))

@@ -45,6 +45,7 @@ func run() error {
 	crashAt := flag.String("crash-at", "", "step of a finalization at which the process kills itself")
 	recoverTo := flag.String("recover-to", "", "write a backup of the directory to this file, print its term and index, and exit")
 	flag.Parse()
+
 	if *recoverTo != "" {
 		var backup bytes.Buffer
 		r, err := node.Recover(context.Background(), cfg.Dir, &backup)
@@ -54,6 +55,7 @@ func run() error {
 		fmt.Println(r.Term, r.Index)
 		return os.WriteFile(*recoverTo, backup.Bytes(), 0o600)
 	}
+
 	cfg.Join = strings.Fields(*join)
 	setFinalizeAfter(&cfg, *wait)
 	setBackupStore(&cfg, *backupDir, *backupKey)
@@ -64,6 +66,7 @@ func run() error {
 	if *crashAt != "" {
 		env.FS = newCrashingFS(*crashAt)
 	}
+
 	n, err := node.Start(seam.With(context.Background(), env), cfg)
 	if err != nil {
 		return err
@@ -71,11 +74,13 @@ func run() error {
 	if *crashAt == afterApply {
 		go crashOnceFinalized(n)
 	}
+
 	a := &agent{node: n, config: cfg}
 	serve(a.answer)
 	if a.load != nil {
 		a.load.stop()
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	return n.Leave(ctx)
@@ -93,21 +98,28 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 	switch command {
 	case "ready":
 		return "null", n.Ready(ctx)
+
 	case "status":
 		return status(ctx, n)
+
 	case "close":
 		return "null", n.Close()
+
 	case "lead":
 		eventually("the leadership", func() bool {
 			return n.Admin().Promote(ctx, n.Name()) == nil && n.Admin().Transfer(ctx, n.Name()) == nil
 		})
 		return "null", nil
+
 	case "finalize":
 		return "null", finalize(ctx, n)
+
 	case "add":
 		return number(n.Counter(arg).Add(ctx, 1))
+
 	case "count":
 		return number(n.Counter(arg).Get(ctx))
+
 	case "pad": // writes enough entries for a snapshot
 		for range snapshotEvery + 1 {
 			if _, err := n.Counter("pad").Add(ctx, 1); err != nil {
@@ -115,58 +127,75 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 			}
 		}
 		return "null", nil
+
 	case "bulk":
 		writeBulk(ctx, n)
 		return "null", nil
+
 	case "mail":
 		return mailCommand(ctx, n, arg)
+
 	case "texts":
 		return "null", textsCommand(ctx, n, arg)
+
 	case "saga":
 		return sagaCommand(ctx, n, arg)
+
 	case "fill": // MANIFEST LEVEL [no-schedules] [large]
 		a.fill(ctx, arg, must(strconv.Atoi(args[1])), args)
 		return "null", nil
+
 	case "verify": // MANIFEST [restored] [succeeded] [busy]
 		a.verify(ctx, arg, args)
 		return "null", nil
+
 	case "backup":
 		var backup bytes.Buffer
 		if err := n.Admin().Snapshot(ctx, &backup); err != nil {
 			return "", err
 		}
 		return "null", os.WriteFile(arg, backup.Bytes(), 0o600)
+
 	case "restore":
 		backup, err := os.ReadFile(arg)
 		if err != nil {
 			return "", err
 		}
 		return "null", n.Admin().Restore(ctx, bytes.NewReader(backup))
+
 	case "load": // JOURNAL PAUSE
 		a.load = newLoad(n, arg)
 		a.load.start(must(time.ParseDuration(args[1])))
 		return "null", nil
+
 	case "stop-load":
 		a.load.stop()
 		return number(a.load.added.Load(), nil)
+
 	case "audit": // JOURNAL [restored]
 		if a.load == nil {
 			a.load = newLoad(n, arg)
 		}
 		a.load.audit(ctx, slices.Contains(args, "restored"))
 		return "null", nil
+
 	case "record-hashes": // FILE BUILD
 		go recordHashes(n, openForAppend(arg), args[1])
 		return "null", nil
+
 	case "serve-http":
 		return marshal(httptest.NewServer(n.Handler()).URL)
+
 	case "reports":
 		return populatedReports()
+
 	case "schema":
 		return marshal(schema())
+
 	case "settings":
 		return marshal(describeSettings())
 	}
+
 	return backlogCommand(ctx, n, command, arg)
 }
 

@@ -73,6 +73,7 @@ func Run(start func(context.Context, Order, *slog.Logger) (System, error)) error
 	if !ok {
 		return nil
 	}
+
 	logs := io.Discard
 	if o.Verbose {
 		logs = os.Stderr
@@ -82,6 +83,7 @@ func Run(start func(context.Context, Order, *slog.Logger) (System, error)) error
 	if h.system, err = start(ctx, o, h.log); err != nil {
 		return err
 	}
+
 	h.acquire(ctx)
 	if err := h.awaitLeader(ctx, o); err != nil {
 		return err
@@ -89,6 +91,7 @@ func Run(start func(context.Context, Order, *slog.Logger) (System, error)) error
 	if err := h.report(ctx, Report{}); err != nil {
 		return err
 	}
+
 	for o := range orders { // the others may still need this voter after its last report
 		if err := h.report(ctx, h.load(ctx, o)); err != nil {
 			return err
@@ -164,15 +167,18 @@ func (h *host) load(ctx context.Context, o Order) (r Report) {
 			}
 		})
 	}
+
 	for range o.Goroutines {
 		repeat(func() { compute(o.Real) })
 	}
+
 	repeat(func() {
 		began := time.Now()
 		runtime.Gosched()
 		r.Delays = append(r.Delays, time.Since(began))
 		time.Sleep(pause)
 	})
+
 	repeat(func() {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
@@ -185,6 +191,7 @@ func (h *host) load(ctx context.Context, o Order) (r Report) {
 		}
 		time.Sleep(pause)
 	})
+
 	wg.Wait()
 	return r
 }

@@ -71,6 +71,7 @@ func (s scenario) run(t *testing.T, m Metered, rows int) {
 			r.Exec(statement)
 		}
 	}
+
 	execAll(m.Freeze)
 	if s.statistics == afterEarlierBacklog {
 		r.fill(2000, r.Mail)
@@ -79,6 +80,7 @@ func (s scenario) run(t *testing.T, m Metered, rows int) {
 		stop()
 		execAll(m.Analyze)
 	}
+
 	queues := []*Queue{r.Mail}
 	if s.full {
 		queues = append(queues, r.Queue("full", workqueue.Config{MaxReady: 1}))
@@ -89,6 +91,7 @@ func (s scenario) run(t *testing.T, m Metered, rows int) {
 	if s.statistics == duringBacklog {
 		execAll(m.Analyze)
 	}
+
 	r.measure(m.Meters, "mail", rows/len(queues), func() { r.Relay() })
 	if s.full {
 		r.measure(m.Meters, "full", rows/2, func() {

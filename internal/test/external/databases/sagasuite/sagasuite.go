@@ -148,12 +148,14 @@ func (d Database) overlapping(t *testing.T) {
 				_, err := d.deliver(nil, saga.Call{Key: key}, true)
 				must(t, err)
 			}
+
 			first, commit := callOf(key, pair[0])
 			second, _ := callOf(key, pair[1])
 			held, err := d.begin()
 			must(t, err)
 			_, err = work(held, first)
 			must(t, err)
+
 			late, err := d.begin()
 			must(t, err)
 			_, err = late.Exec("SELECT 1") // fixes PostgreSQL's snapshot before the first call commits
@@ -164,10 +166,12 @@ func (d Database) overlapping(t *testing.T) {
 					t.Errorf("%s: the second call: run is %v, error %v", key, run, err)
 				}
 			})
+
 			for range 3 { // round trips in which the second call can reach the lock
 				_, err = held.Exec("SELECT 1")
 				must(t, err)
 			}
+
 			if commit {
 				err = held.Commit()
 			} else {

@@ -17,6 +17,7 @@ import (
 func (c *cluster) inject(ctx context.Context, f fault) error {
 	victims, others := f.order[:f.count], f.order[f.count:]
 	mortal := without(f.order, 0) // see Survivor
+
 	var err error
 	switch f.kind {
 	case kill:
@@ -31,14 +32,17 @@ func (c *cluster) inject(ctx context.Context, f fault) error {
 		return c.wipe(ctx, f.length, mortal[0])
 	case snapshot:
 		return c.interruptCatchUp(ctx, f.length, mortal[0])
+
 	case pause:
 		err = c.signal(syscall.SIGSTOP, victims...)
 		sleep(ctx, f.length)
 		return errors.Join(err, c.signal(syscall.SIGCONT, victims...))
+
 	case splitKill:
 		err = c.net.split(victims, others)
 		sleep(ctx, f.gap)
 		return errors.Join(err, c.restart(ctx, syscall.SIGKILL, f.length, mortal[1]), c.net.heal())
+
 	case split:
 		err = c.net.split(victims, others)
 	case bridge:
@@ -52,6 +56,7 @@ func (c *cluster) inject(ctx context.Context, f fault) error {
 	case siteCut:
 		err = c.net.split(homeHosts, []int{far})
 	}
+
 	sleep(ctx, f.length)
 	return errors.Join(err, c.net.heal())
 }

@@ -22,10 +22,12 @@ func startEphemeral(ctx context.Context, w *worker) {
 		step, cancel := extend(step)
 		defer cancel()
 		defer func() { _ = s.Close(step) }() // otherwise it expires
+
 		key := unique()
 		if _, err := store.Put(step, key, nil, kv.Ephemeral(s)); err != nil {
 			return
 		}
+
 		for i := 0; i < 5 && !w.quiet.Load() && sleep(ctx, 4*time.Second); i++ {
 			start := now()
 			_, err := store.Get(step, key)
@@ -35,6 +37,7 @@ func startEphemeral(ctx context.Context, w *worker) {
 			finish(event.Event{Kind: event.Ephemeral, Start: start, Key: key}, err)
 		}
 	})
+
 	w.finals = append(w.finals, func(ctx context.Context) error {
 		return until(ctx, func() error {
 			for e, err := range store.Scan(ctx, "") {

@@ -24,6 +24,7 @@ func startServices(ctx context.Context, w *worker) {
 		finish(call, err)
 		return r, err
 	}
+
 	w.background.Go(func() {
 		// until fails only when the process stops.
 		_ = until(ctx, func() error {
@@ -36,6 +37,7 @@ func startServices(ctx context.Context, w *worker) {
 			return err
 		})
 	})
+
 	w.write(ctx, 8*time.Second, func(ctx context.Context) {
 		id := unique()
 		if r, err := register(ctx, id, fmt.Sprint(":", 23100+rand.N(100))); err == nil {
@@ -43,6 +45,7 @@ func startServices(ctx context.Context, w *worker) {
 			finish(event.Event{Kind: event.Deregister, ID: id}, r.Close(ctx))
 		}
 	})
+
 	w.observe(ctx, time.Second, func(ctx context.Context) {
 		e := event.Event{Kind: event.Lookup, Start: now()}
 		instances, err := catalog.Lookup(ctx, serviceName)

@@ -41,6 +41,7 @@ func (w *worker) digest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	keys, checksum := 0, crc32.NewIEEE()
 	for _, prefix := range []string{registerPrefix, bankPrefix} {
 		for e, err := range w.node.KV(prefix).Scan(ctx, "", kv.Stale(time.Minute), kv.AtLeast(current)) {
@@ -51,10 +52,12 @@ func (w *worker) digest(ctx context.Context) error {
 			_, _ = fmt.Fprintf(checksum, "%q=%q", e.Key, e.Value) // a hash does not fail
 		}
 	}
+
 	total, err := w.node.Counter(totalCounter).Get(ctx)
 	if err != nil {
 		return err
 	}
+
 	q, err := w.backlogQueue()
 	if err != nil {
 		return err
@@ -63,6 +66,7 @@ func (w *worker) digest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	status, err := w.node.Status(ctx)
 	finish(event.Event{
 		Kind: event.Stored, Status: &event.NodeStatus{Applied: status.Applied},

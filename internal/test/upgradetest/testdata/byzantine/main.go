@@ -55,8 +55,10 @@ func (c *client) answer(ctx context.Context, command string, args []string) (str
 	switch command {
 	case "init": // two addresses for each replica
 		writeCharter(args)
+
 	case "dial":
 		c.alice, c.bob = dial("alice"), dial("bob")
+
 	case "fill": // [verify]
 		all := datasets()
 		d := fill(ctx, c.alice, c.bob, len(all))
@@ -65,6 +67,7 @@ func (c *client) answer(ctx context.Context, command string, args []string) (str
 			d.verifyLive(ctx, c.alice)
 		}
 		check(os.WriteFile("datasets", must(json.Marshal(append(all, d))), 0o600))
+
 	case "verify": // [imported]
 		expect(len(datasets()) > 0, "there is no dataset")
 		for _, d := range datasets() {
@@ -76,12 +79,16 @@ func (c *client) answer(ctx context.Context, command string, args []string) (str
 				d.verifyLive(ctx, c.alice)
 			}
 		}
+
 	case "amend":
 		amend(ctx, c.alice)
+
 	case "suspects": // the replicas whose answers have differed from those of the others
 		return fmt.Sprint(append(c.alice.Suspects(), c.bob.Suspects()...)), nil
+
 	case "export":
 		export(ctx)
+
 	default:
 		return "", fmt.Errorf("unknown command %q", command)
 	}

@@ -66,6 +66,7 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 		}
 		return s, nil
 	}
+
 	_, set := os.LookupEnv(setting.Prefix + "API_TOKEN_FILE")
 	if (set || f.flags.Changed("api-token-file")) && f.config.TokenFile == "" {
 		return nil, errors.New("--api-token-file or CLATTER_API_TOKEN_FILE is empty: give a file, or leave it out")
@@ -73,6 +74,7 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 	if err := s.load(f); err != nil {
 		return nil, err
 	}
+
 	if _, _, err := address.HostPort(f.addr); err != nil {
 		return nil, fmt.Errorf("--api %s: %w", display.Quote(f.addr), err)
 	}

@@ -115,6 +115,7 @@ func startWitness(group int) *witness {
 	}
 	// A trap makes read fail, as does the end of the input when this process dies.
 	script.WriteString(`while :; do hit=; if read x; then echo 0; elif [ -z "$hit" ]; then exit; fi; done`)
+
 	cmd := &exec.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script.String(), "signal-witness"}, Env: []string{},
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true, Pgid: group},
@@ -127,6 +128,7 @@ func startWitness(group int) *witness {
 	if err != nil || cmd.Start() != nil {
 		return nil
 	}
+
 	w := &witness{cmd: cmd, input: input, lines: make(chan order, maxSignals)}
 	go func() {
 		defer close(w.lines)

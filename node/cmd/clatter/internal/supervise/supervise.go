@@ -107,6 +107,7 @@ func watch(t *tree, deadline, grace time.Duration, orders <-chan order) (r Resul
 		if exited && t.empty() {
 			return r
 		}
+
 		now := clock()
 		// A SIGTERM that has ended the program may have reached its children too. Its order says so.
 		leftovers := exited && !asked && now >= exitedAt+3*spread
@@ -117,6 +118,7 @@ func watch(t *tree, deadline, grace time.Duration, orders <-chan order) (r Resul
 				t.terminate()
 			}
 		}
+
 		pause := busyPoll
 		if !stopping && !exited {
 			pause = min(idlePoll, deadline-grace-now)
@@ -124,6 +126,7 @@ func watch(t *tree, deadline, grace time.Duration, orders <-chan order) (r Resul
 		} else if now >= deadline {
 			t.kill()
 		}
+
 		select {
 		case r.Code = <-t.exit:
 			exited, exitedAt = true, clock()
