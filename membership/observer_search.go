@@ -136,6 +136,7 @@ func (o *observer) scout(ctx context.Context) informant {
 	found := make(chan informant, 1)
 	pauses, round := wait.Backoff{First: firstScout, Max: maxScout}, 0
 	var due <-chan time.Time
+
 	for {
 		changed := l.Changed()
 		runsConsensus, hasLeader := leadership(l.Peers())
@@ -146,6 +147,7 @@ func (o *observer) scout(ctx context.Context) informant {
 		} else if due == nil {
 			due = time.After(jittered(pauses.Next()))
 		}
+
 		select {
 		case <-ctx.Done():
 			return informant{}
@@ -179,11 +181,13 @@ func (o *observer) askAround(ctx context.Context, round int, found chan<- inform
 	if o.led && !thorough { // most likely the cluster has lost its quorum
 		return
 	}
+
 	l, c := o.seeker.list, o.candidates(ctx)
 	c.seeds, c.members = slices.DeleteFunc(c.seeds, l.at), slices.DeleteFunc(c.members, l.at)
 	if !o.led { // a command that is pointed at a node without a leader is meant for that node
 		c.members = nil
 	}
+
 	consider := func(from informant) {
 		if from.name != "" && o.listsLeader(ctx, from) {
 			offer(found, from)
@@ -192,6 +196,7 @@ func (o *observer) askAround(ctx context.Context, round int, found chan<- inform
 	for _, addr := range c.targets() {
 		l.tasks.Go(func() { consider(o.exchange(addr)) })
 	}
+
 	ports := 0
 	switch {
 	case o.led: // it knows the members, and needs a new port only if all were replaced

@@ -31,15 +31,18 @@ func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, na
 	if len(relays) == 0 {
 		return nil, errNoRelay
 	}
+
 	headStart, repeats := relayHeadStart, len(relays) == 1
 	if repeats { // it may be a load balancer, which chooses a backend for each connection
 		headStart, relays = dialTimeout/balancerTries, slices.Repeat(relays, balancerTries)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	opened, failures := make(chan *tunnel.Conn, len(relays)), make(chan error, len(relays))
 	older := t.tcp.knownRelays()
 	var attempts sync.WaitGroup
+
 	for _, relay := range relays {
 		failed := make(chan struct{})
 		attempts.Go(func() {
@@ -49,6 +52,7 @@ func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, na
 			} else if err == nil || !repeats {
 				t.tcp.rankRelay(relay, err == nil)
 			}
+
 			if err != nil {
 				failures <- err
 				close(failed)
@@ -57,10 +61,12 @@ func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, na
 			opened <- c
 			cancel()
 		})
+
 		if !wait.SleepOr(ctx, lag.Stretch(t, headStart), failed) || (repeats && len(failures) > 0) {
 			break
 		}
 	}
+
 	attempts.Wait()
 	close(opened)
 	first, ok := <-opened
@@ -70,6 +76,7 @@ func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, na
 	for spare := range opened {
 		spare.Close()
 	}
+
 	return first, nil
 }
 

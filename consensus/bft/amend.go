@@ -39,6 +39,7 @@ func (c Charter) approvalsOf(next Charter, approvals [][]byte) ([][]byte, error)
 	if err := next.Validate(); err != nil {
 		return nil, err
 	}
+
 	switch changed := max(missing(c.Replicas, next.Replicas), missing(next.Replicas, c.Replicas)); {
 	case next.Name != c.Name:
 		return nil, &AmendmentError{fmt.Sprintf("it renames cluster %q to %q", c.Name, next.Name)}
@@ -51,12 +52,14 @@ func (c Charter) approvalsOf(next Charter, approvals [][]byte) ([][]byte, error)
 	case changed > 1:
 		return nil, &AmendmentError{fmt.Sprintf("it changes %d replicas: change one with each amendment", changed)}
 	}
+
 	var valid [][]byte
 	var ignored string
 	want, signers := c.transition(next), map[wire.Key]bool{}
 	for i, approval := range approvals {
 		s, err := wire.Open(approval)
 		_, known := c.replica(s.Signer)
+
 		var fault string
 		switch {
 		case err != nil || s.Kind != wire.KindApproval:
@@ -72,13 +75,16 @@ func (c Charter) approvalsOf(next Charter, approvals [][]byte) ([][]byte, error)
 		default:
 			signers[s.Signer], valid = true, append(valid, approval)
 		}
+
 		if fault != "" && ignored == "" {
 			ignored = fmt.Sprintf(" (approval %d %s)", i+1, fault)
 		}
 	}
+
 	if len(valid) < c.Quorum() {
 		return nil, &AmendmentError{fmt.Sprintf("%d replicas have approved it, and %d must%s", len(valid), c.Quorum(), ignored)}
 	}
+
 	return valid, nil
 }
 

@@ -224,6 +224,7 @@ func (c *cluster) answer(a *wire.Answer) {
 func (c *cluster) sendLoop() {
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
+
 	for armed := true; ; {
 		select {
 		case <-c.ctx.Done():
@@ -234,17 +235,20 @@ func (c *cluster) sendLoop() {
 			armed = false
 			c.expire(time.Now())
 		}
+
 		if batch, pause := c.nextBatch(); batch != nil {
 			tx := wire.Sign(wire.KindBatch, c.name, c.key, batch.Encode())
 			c.mu.Lock()
 			c.calls.launch(batch, tx, time.Now())
 			c.broadcast(wire.FrameBatch, tx)
 			c.mu.Unlock()
+
 			if len(tx) < batchBytes/2 { // a full batch gains nothing from the pause
 				time.Sleep(pause)
 			}
 			c.sendable.Notify() // there may be more, but the timer gets its turn
 		}
+
 		if !armed && c.busy() {
 			timer.Reset(tick)
 			armed = true

@@ -35,6 +35,7 @@ func (c Charter) Verify(certificate []byte) (Grant, error) {
 	if err := (Charter{Name: c.Name, Version: c.Version, Replicas: c.Replicas}).Validate(); err != nil {
 		return Grant{}, err
 	}
+
 	var cert wire.Certificate
 	if err := cert.Decode(certificate); err != nil {
 		return Grant{}, &CertificateError{err.Error()}
@@ -42,6 +43,7 @@ func (c Charter) Verify(certificate []byte) (Grant, error) {
 	if cert.Cluster != c.Name {
 		return Grant{}, &CertificateError{fmt.Sprintf("it is from cluster %s, not %q", display.Quote(cert.Cluster), c.Name)}
 	}
+
 	digest, signers := sha256.Sum256(cert.Grant.Encode()), map[wire.Key]bool{}
 	for _, s := range cert.Signatures {
 		if _, known := c.replica(s.Signer); known && len(signers) <= c.Faults() && s.Valid(wire.KindGrant, c.Name, digest) {
@@ -52,6 +54,7 @@ func (c Charter) Verify(certificate []byte) (Grant, error) {
 		return Grant{}, &CertificateError{fmt.Sprintf("%d replicas of charter version %d have signed it, and %d must: "+
 			"if an amendment has changed the replicas, the holder must call Certify again, and the verifier needs the current charter", len(signers), c.Version, c.Faults()+1)}
 	}
+
 	holder, ok := c.member(cert.Grant.Holder)
 	if !ok {
 		return Grant{}, &CertificateError{fmt.Sprintf("its holder is not a member in charter version %d", c.Version)}
@@ -90,6 +93,7 @@ type collection struct {
 func (c *cluster) certify(ctx context.Context, g command.Guard) ([]byte, error) {
 	grant := wire.Grant{Name: g.Name, Election: g.Space == command.SpaceElection, Token: uint64(g.Token), Holder: c.public}
 	col := &collection{Certificate: wire.Certificate{Cluster: c.name, Grant: grant}, digest: sha256.Sum256(grant.Encode()), done: make(chan []byte, 1)}
+
 	c.mu.Lock()
 	c.collections[col] = true
 	c.mu.Unlock()
@@ -98,6 +102,7 @@ func (c *cluster) certify(ctx context.Context, g command.Guard) ([]byte, error) 
 		defer c.mu.Unlock()
 		delete(c.collections, col)
 	}()
+
 	for {
 		res, err := c.send(ctx, &call{Call: wire.Call{Kind: wire.CallCertify, Body: command.Encode(&g)}})
 		switch {
@@ -108,6 +113,7 @@ func (c *cluster) certify(ctx context.Context, g command.Guard) ([]byte, error) 
 		case res.Code != command.OK:
 			return nil, session.Refused("refused", res)
 		}
+
 		select {
 		case cert := <-col.done:
 			return cert, nil

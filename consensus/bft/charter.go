@@ -125,6 +125,7 @@ func (c Charter) Validate() error {
 	case c.MaxHold < 0 || (c.MaxHold > 0 && c.MaxHold < time.Second):
 		return charterError("the longest hold is %v: use at least 1s, or 0 for no limit", c.MaxHold)
 	}
+
 	seen := owners{}
 	for _, r := range c.Replicas {
 		if err := seen.addReplica(r); err != nil {
@@ -136,9 +137,11 @@ func (c Charter) Validate() error {
 			return err
 		}
 	}
+
 	if size := len(c.encode()); size > wire.MaxCharter {
 		return charterError("it has %d bytes, and at most %d are allowed: use fewer or shorter prefixes", size, wire.MaxCharter)
 	}
+
 	return nil
 }
 

@@ -186,10 +186,12 @@ func (p *parser) setting(keyword, value string) {
 			p.err = charterError("unknown keyword %s: %s", display.Quote(keyword), rule)
 		}
 	}
+
 	if p.settings[keyword] {
 		p.fail("%s is set twice", keyword)
 	}
 	p.settings[keyword] = true
+
 	if p.more() {
 		p.fail("unexpected %s after the value of %s", display.Quote(p.rest), keyword)
 	}

@@ -225,6 +225,7 @@ func (c *cluster) trouble() error {
 	if err := c.removed(); err != nil {
 		return err
 	}
+
 	up := c.count((*link).up)
 	if up >= c.charter.Quorum() {
 		if !c.confirmed {
@@ -232,6 +233,7 @@ func (c *cluster) trouble() error {
 		}
 		return nil
 	}
+
 	text := fmt.Sprintf("%d of %d replicas are connected, and %d are needed", up, len(c.links), c.charter.Quorum())
 	for _, r := range c.charter.Replicas {
 		switch l := c.links[wire.KeyOf(r.Key)]; {
@@ -242,6 +244,7 @@ func (c *cluster) trouble() error {
 			text += fmt.Sprintf("; %s: %s", r.Name, l.failure)
 		}
 	}
+
 	switch silent := c.count(func(l *link) bool { return l.silent }); {
 	case c.confirmed || silent == 0:
 	case c.charter.Version > 1 && silent >= c.charter.Quorum():
@@ -249,5 +252,6 @@ func (c *cluster) trouble() error {
 	default:
 		text += "; a new replica does not answer until it has joined the others: see its log"
 	}
+
 	return errors.New(text)
 }

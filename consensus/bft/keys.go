@@ -47,6 +47,7 @@ func ParseKey(file []byte) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, &KeyError{err.Error()}
 	}
+
 	// Not pem.Decode: a key that has passed through an environment variable may have lost its line
 	// breaks, or have them as \n.
 	text := strings.ReplaceAll(strings.Join(lines, "\n"), `\n`, "\n")
@@ -65,6 +66,7 @@ func ParseKey(file []byte) (ed25519.PrivateKey, error) {
 	case strings.Contains(rest, begin):
 		return nil, &KeyError{"there are several private keys: keep one"}
 	}
+
 	der, err := base64.StdEncoding.DecodeString(strings.Join(strings.FieldsFunc(body, textfile.IsPadding), ""))
 	if err != nil {
 		return nil, &KeyError{"the key is damaged: it is not valid base64"}
@@ -73,10 +75,12 @@ func ParseKey(file []byte) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, &KeyError{"the key is damaged: it is not valid PKCS #8"}
 	}
+
 	key, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
 		return nil, &KeyError{"it is not an Ed25519 key: " + generateHint}
 	}
+
 	return key, nil
 }
 

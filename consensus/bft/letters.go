@@ -51,6 +51,7 @@ func (c *cluster) signedLetter(l *link, payload []byte) error {
 	if err != nil || signed.Kind != wire.KindLetter || signed.Signer != l.key || letter.DecodeHead(signed.Body) != nil || letter.Number == 0 {
 		return errors.New("it sent a malformed letter")
 	}
+
 	s := c.interested(&letter, signed.Digest)
 	if s == nil {
 		return nil
@@ -58,39 +59,47 @@ func (c *cluster) signedLetter(l *link, payload []byte) error {
 	if !signed.Verify(c.name) {
 		return errors.New("it sent a letter without a valid signature")
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream != s {
 		return nil
 	}
+
 	if known, same := s.accepted.compare(letter.Number, signed.Digest); known {
 		if !same {
 			c.suspect(l)
 		}
 		return nil
 	}
+
 	l.letters.put(letter.Number, signed.Digest)
 	matching := c.count(func(o *link) bool { _, same := o.letters.compare(letter.Number, signed.Digest); return same })
 	if matching < c.enough() || letter.Number <= s.delivered {
 		return nil
 	}
+
 	if err := letter.Decode(signed.Body); err != nil {
 		return err
 	}
+
 	for _, o := range c.links {
 		if known, same := o.letters.compare(letter.Number, signed.Digest); known && !same {
 			c.suspect(o)
 		}
 	}
+
 	s.accepted.put(letter.Number, signed.Digest)
 	if len(s.early) == 0 {
 		s.waiting = time.Now()
 	}
 	s.early[letter.Number] = &letter
+
 	c.deliver()
 	if len(s.early) > maxEarly {
 		c.skipGap()
 	}
+
 	c.sendable.Notify()
 	return nil
 }

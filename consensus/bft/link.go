@@ -98,17 +98,20 @@ func (c *cluster) connect(ctx context.Context, l *link, version uint64) error {
 		return err
 	}
 	wire.OfferVersion(config, version)
+
 	raw, err := c.open(ctx, l.Addr)
 	c.setSilent(l, err == nil)
 	if err != nil {
 		return err
 	}
+
 	secure := tls.Client(raw, config)
 	conn := wire.NewConn(secure, new(atomic.Int64))
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
+
 	if err := raw.SetDeadline(time.Now().Add(wire.Patience)); err != nil {
 		return err
 	}
@@ -117,8 +120,10 @@ func (c *cluster) connect(ctx context.Context, l *link, version uint64) error {
 	if err != nil {
 		return err
 	}
+
 	writer.Go(conn.WriteLoop)
 	conn.Send(wire.FrameHello, c.id[:])
+
 	for first := true; ; first = false {
 		typ, payload, err := conn.Read(wire.MaxLetter)
 		switch {
@@ -129,6 +134,7 @@ func (c *cluster) connect(ctx context.Context, l *link, version uint64) error {
 		case err != nil:
 			return err
 		}
+
 		if err := errors.Join(c.receive(l, conn, typ, payload), raw.SetReadDeadline(time.Now().Add(wire.Patience))); err != nil {
 			return err
 		}

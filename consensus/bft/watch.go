@@ -61,6 +61,7 @@ func (c *cluster) follow(ctx context.Context, q command.Query, yield func(consen
 		case res.Code != command.OK:
 			return session.Refused("read the history", res)
 		}
+
 		var list command.EventList
 		if err := command.Decode(res.Body, &list); err != nil {
 			return err
@@ -70,16 +71,19 @@ func (c *cluster) follow(ctx context.Context, q command.Query, yield func(consen
 				return nil
 			}
 		}
+
 		q.Rev = res.Rev
 		if res.N != 0 {
 			continue
 		}
+
 		if time.Since(synced) >= syncEvery {
 			synced = time.Now()
 			if !yield(consensus.Update{Synced: true, Rev: q.Rev}, nil) {
 				return nil
 			}
 		}
+
 		c.await(ctx, &q, time.Until(synced.Add(syncEvery)))
 	}
 }

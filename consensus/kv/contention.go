@@ -70,6 +70,7 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 	c.conflicts.Add("key", key, c.began)
 	c.measure()
 	c.least = 0
+
 	read := tx.reads[key]
 	first := c.conflicts.Count == 1 // there is usually only one other writer, and it is done
 	if read.mark != 0 {
@@ -86,6 +87,7 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 			}
 		}
 	}
+
 	// Without turns the pauses double. If a thousand callers ran again at once after each commit, they
 	// would need half a million runs.
 	if !first {
@@ -93,6 +95,7 @@ func (c *contention) retry(ctx context.Context, tx *Tx, key string) error {
 		wait.Sleep(ctx, rand.N(1+min(c.took<<min(c.conflicts.Count-1, 10), time.Second)))
 		c.conflicts.Waited(paused, time.Now())
 	}
+
 	if ctx.Err() != nil {
 		return c.explain(ctx, fmt.Errorf("transaction: %w", c.kv.keeper.Unserved(ctx)))
 	}

@@ -111,17 +111,20 @@ func (d *deletion) deletePage(ctx context.Context) (more bool, _ error) {
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", d.request.what(), err)
 	}
+
 	if d.began != 0 && command.IncarnationOf(d.began) != command.IncarnationOf(res.Rev) {
 		d.began, d.next.After = 0, "" // a restore has replaced all keys
 		return true, nil
 	}
 	d.began = cmp.Or(d.began, res.Rev)
+
 	var ops []command.KeyOp
 	for _, e := range list.Entries {
 		if e.Created <= d.began && strings.HasPrefix(e.Key, libraryKeys) == strings.HasPrefix(d.next.Name, libraryKeys) {
 			ops = append(ops, command.KeyOp{Kind: command.KeyDelete, Key: e.Key})
 		}
 	}
+
 	count := func(done []command.KeyDone, _ Rev) (n int) {
 		for i := range done {
 			if done[i].Rev != 0 {
@@ -135,6 +138,7 @@ func (d *deletion) deletePage(ctx context.Context) (more bool, _ error) {
 			return false, err
 		}
 	}
+
 	d.next.After = list.After
 	return list.More, nil
 }

@@ -101,6 +101,7 @@ func (k *KV) scanPage(ctx context.Context, r Range, o read) (p Page, err error) 
 	if err := k.keeper.RequireVersion(ctx, version.Third); err != nil {
 		return p, err
 	}
+
 	res, err := k.keeper.QueryStale(ctx, r.query(k.prefix), o.staleness())
 	if err != nil {
 		return p, err
@@ -109,15 +110,18 @@ func (k *KV) scanPage(ctx context.Context, r Range, o read) (p Page, err error) 
 	if err := cmp.Or(session.Refused("refused", res), command.Decode(res.Body, &list)); err != nil {
 		return p, err
 	}
+
 	for _, stored := range list.Entries {
 		if e := k.entry(stored); r.contains(e.Key) {
 			p.Entries = append(p.Entries, e)
 		}
 	}
+
 	next := strings.TrimPrefix(list.After, k.prefix)
 	if !list.More || len(p.Entries) == 0 || !r.contains(next) {
 		return p, nil
 	}
+
 	if r.Reverse {
 		r.End = p.Entries[len(p.Entries)-1].Key
 	} else {

@@ -68,12 +68,14 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 	defer close(v.done)
 	silence := time.AfterFunc(staleAfter, v.expire)
 	defer silence.Stop()
+
 	pending, loaded := map[string]*item[T]{}, false
 	for c, err := range changes {
 		if err != nil {
 			v.end(err)
 			return
 		}
+
 		switch c.Kind {
 		case Init, Put:
 			it := &item[T]{key: c.Entry.Key, rev: c.Entry.Rev}
@@ -86,9 +88,11 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 		case Delete:
 			pending[c.Entry.Key] = nil
 		}
+
 		if c.Kind != Synced && (!c.Last || c.Resynced) {
 			continue
 		}
+
 		v.publish(pending, c)
 		pending = map[string]*item[T]{}
 		if c.Kind == Synced {

@@ -83,11 +83,13 @@ func (d *drainer) awaitRunning(ctx context.Context) {
 	told := d.nextRound()
 	// A handler learns from its own ctx when to stop, and may need its locks until it returns.
 	d.stop(slices.DeleteFunc(d.leavers(), optional.Leaver.InHandler))
+
 	for (len(told) > 0 || d.Handlers != nil) && ctx.Err() == nil {
 		var next <-chan struct{}
 		if len(told) > 0 {
 			next = told[0]
 		}
+
 		select {
 		case <-next:
 			told = told[1:]

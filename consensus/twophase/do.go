@@ -177,22 +177,26 @@ func (tx *Tx) decide(ctx context.Context) (decision, failed error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, decision = tx.c.records.store.Txn(ctx, func(t *kv.Tx) error {
 		if failed = tx.write(t); failed != nil {
 			return failed
 		}
+
 		// Without the condition, a coordinator that was paused would commit what recovery has rolled back.
 		stillOpen := kv.IfRev(tx.rev)
 		if len(tx.branches) == 0 {
 			t.Delete(tx.key(), stillOpen)
 			return nil
 		}
+
 		t.Put(tx.key(), value, stillOpen)
 		if tx.holdsTasks, failed = kv.HoldTasks(t); errors.Is(failed, consensus.ErrVersion) {
 			failed = nil // until the upgrade is finalized, tasks start at the decision
 		}
 		return failed
 	})
+
 	return decision, failed
 }
 
@@ -295,11 +299,13 @@ func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
 	})()
 	detached, cancel := context.WithTimeout(caller, max(tx.c.timeout, grace))
 	defer cancel()
+
 	for _, failed := range inParallel(len(tx.branches), func(i int) error {
 		b := tx.branches[i]
 		if b.absent {
 			return nil
 		}
+
 		until := caller // the application's own participant may be slow for as long as the application waits
 		if _, ok := sqlOf(tx.c.parts[b.part]); ok {
 			until = detached
@@ -307,6 +313,7 @@ func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
 		if err := tx.c.finish(detached, until, b.part, b.id, commit); err != nil || b.direct.Load() {
 			return err
 		}
+
 		err := tx.c.verify(detached, b.part, ending{id: b.id, identity: b.identity, commit: commit})
 		if why, ok := errors.AsType[heuristicError](err); ok {
 			_ = tx.c.noteLoss(detached, tx.fields.transaction, b.part, why) // recovery tries again
@@ -315,6 +322,7 @@ func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
 	}) {
 		err = also(err, failed)
 	}
+
 	return err
 }
 

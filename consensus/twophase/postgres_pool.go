@@ -28,15 +28,18 @@ func checkOut(ctx context.Context, db *sql.DB, urgent bool) (*connection, error)
 		conn *connection
 		err  error
 	}
+
 	results := make(chan result)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	attempt := func() {
 		var r result
 		r.err = protect(func() (err error) {
 			r.conn, err = connect(ctx, db)
 			return err
 		})
+
 		select {
 		case results <- r:
 		case <-ctx.Done():
@@ -45,11 +48,13 @@ func checkOut(ctx context.Context, db *sql.DB, urgent bool) (*connection, error)
 			}
 		}
 	}
+
 	go attempt()
 	var starved <-chan time.Time
 	if urgent {
 		starved = time.Tick(starvedAfter)
 	}
+
 	for {
 		select {
 		case r := <-results:

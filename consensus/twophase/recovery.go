@@ -170,6 +170,7 @@ func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
 		}
 		return failed
 	}
+
 	for _, b := range branches {
 		d := Doubt{Branch: r.branchOf(part, b, now), State: next.stateOf(b, now)}
 		if !d.Foreign && (d.State == StateCommit || d.State == StateAbort) {
@@ -179,16 +180,19 @@ func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
 				next.finished[b.transaction], next.found[b.transaction] = next.records[b.transaction].State == StateCommit, true
 				continue
 			}
+
 			d.Err = last.doubts[b.id].Err
 			if d.Err == "" && ctx.Err() == nil {
 				d.Err = errorText(err)
 				r.log.Warn("twophase: recovery cannot finish a branch", "participant", display.Name(part), "branch", string(b.id), "err", d.Err)
 			}
 		}
+
 		// The branches of running transactions come and go, and are not worth a write.
 		if d.Foreign || d.Err != "" || last.seen[b.id] {
 			next.doubts[b.id] = d
 		}
+
 		if !d.Foreign && next.doubts[b.id].State == StateUnknown && last.doubts[b.id].State != StateUnknown {
 			r.log.Warn("twophase: the decision for a branch is unknown; recovery leaves it alone", "participant", display.Name(part), "branch", string(b.id))
 		}
@@ -196,6 +200,7 @@ func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
 			r.log.Warn("twophase: a foreign branch is prepared; recovery leaves it alone", "participant", display.Name(part), "branch", string(b.id))
 		}
 	}
+
 	// A commit record from before this listing has all its branches prepared. One that is not listed
 	// has therefore been finished.
 	for transaction, rec := range next.records {
@@ -204,6 +209,7 @@ func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
 			next.finished[transaction], next.found[transaction] = true, last.found[transaction]
 		}
 	}
+
 	r.verifyFinished(ctx, part, last, next)
 	return next
 }
@@ -240,6 +246,7 @@ func (r *recoverer) verifyFinished(ctx context.Context, part string, last, next 
 func (r *recoverer) survey(ctx context.Context, part string, last, next *round) ([]listed, era, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
+
 	branches, err := r.list(ctx, part)
 	if err != nil {
 		return nil, era{}, err
@@ -247,6 +254,7 @@ func (r *recoverer) survey(ctx context.Context, part string, last, next *round) 
 	for _, b := range branches {
 		next.seen[b.id] = true
 	}
+
 	if slices.ContainsFunc(branches, func(b listed) bool { return !last.seen[b.id] }) {
 		wait.Sleep(ctx, settle)
 		if branches, err = r.list(ctx, part); err != nil {
@@ -254,9 +262,11 @@ func (r *recoverer) survey(ctx context.Context, part string, last, next *round) 
 		}
 		branches = slices.DeleteFunc(branches, func(b listed) bool { return !next.seen[b.id] })
 	}
+
 	if next.records, err = r.records.read(ctx); err != nil || len(branches) == 0 {
 		return nil, era{}, err
 	}
+
 	_, isSQL := sqlOf(r.parts[part])
 	for _, b := range branches {
 		if _, exists := next.records[b.transaction]; !exists && isTracked(b.transaction) {
@@ -270,6 +280,7 @@ func (r *recoverer) survey(ctx context.Context, part string, last, next *round) 
 			}
 		}
 	}
+
 	now, err := r.records.currentEra(ctx)
 	return branches, now, err
 }

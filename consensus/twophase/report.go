@@ -83,12 +83,14 @@ func (r *recoverer) report(rounds map[string]*round, stored Report) Report {
 		if why := cmp.Or(one.err, one.unverified); why != "" {
 			unreachable[part] = why
 		}
+
 		for _, d := range stored.InDoubt {
 			if one.doubts == nil && d.Participant == part {
 				doubts[d.ID] = d
 			}
 		}
 		maps.Copy(doubts, one.doubts)
+
 		for _, rec := range one.records {
 			for _, named := range rec.Participants {
 				if r.parts[named] == nil {
@@ -97,6 +99,7 @@ func (r *recoverer) report(rounds map[string]*round, stored Report) Report {
 			}
 		}
 	}
+
 	rep := Report{InDoubt: []Doubt{}, Unreachable: []Unreachable{}, Omitted: max(len(doubts)-maxReported, 0)}
 	for _, id := range slices.Sorted(maps.Keys(doubts))[:len(doubts)-rep.Omitted] {
 		rep.InDoubt = append(rep.InDoubt, doubts[id])
@@ -104,6 +107,7 @@ func (r *recoverer) report(rounds map[string]*round, stored Report) Report {
 	for _, part := range slices.Sorted(maps.Keys(unreachable))[:min(len(unreachable), maxReported)] {
 		rep.Unreachable = append(rep.Unreachable, Unreachable{part, unreachable[part]})
 	}
+
 	return rep
 }
 

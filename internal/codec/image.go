@@ -42,6 +42,7 @@ func (im *Image) Save(id RecordID) {
 	if _, saved := im.saved(id); saved || !im.needs(id) {
 		return
 	}
+
 	im.scratch = Writer(im.scratch.Buf[:0], im.Version)
 	link, ok := im.Current(&im.scratch, id)
 	record := SavedRecord{Link: link, OK: ok}
@@ -51,6 +52,7 @@ func (im *Image) Save(id RecordID) {
 	if record.spliced == nil {
 		record.Bytes = im.keep(im.scratch.Written())
 	}
+
 	if im.Number == nil {
 		if im.Saved == nil {
 			im.Saved = map[RecordID]SavedRecord{}
@@ -58,6 +60,7 @@ func (im *Image) Save(id RecordID) {
 		im.Saved[id] = record
 		return
 	}
+
 	n := im.Number(id)
 	page := im.pages[n/pageRecords]
 	if page == nil {

@@ -45,6 +45,7 @@ func (b *Bounds) Named() []NamedBound {
 		{Name: "workers", Max: &b.Workers, ID: BoundWorkers},
 		{Name: "schedules", Max: &b.Crons, ID: BoundCrons},
 		{Name: "backup_bytes", Max: &b.Backup, ID: BoundBackup},
+
 		{Name: "history_changes", Max: &b.Events},
 		{Name: "history_bytes", Max: &b.EventBytes},
 		{Name: "idle_names", Max: &b.Idle},

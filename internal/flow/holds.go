@@ -9,12 +9,14 @@ func Holds(encoded []byte) (holds []command.HoldRef) {
 	if cmd.Decode(encoded) != nil {
 		return nil
 	}
+
 	own := func(m command.Message, target *uint64) []command.HoldRef {
 		if command.Decode(cmd.Body, m) != nil {
 			return nil
 		}
 		return []command.HoldRef{{Session: cmd.Session, Seq: *target}}
 	}
+
 	switch cmd.Op {
 	case command.OpRelease:
 		var m command.Release
@@ -38,5 +40,6 @@ func Holds(encoded []byte) (holds []command.HoldRef) {
 			}
 		}
 	}
+
 	return holds
 }

@@ -75,6 +75,7 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 		}
 		ops = append(ops, porcupine.Operation{Input: c, Call: r.begin, Return: r.end})
 	}
+
 	seed, steps := maphash.MakeSeed(), 0
 	result, info := porcupine.CheckOperationsVerbose(porcupine.Model{
 		Init: func() any { return searchState[S]{first, string(make([]byte, len(unknown)))} },
@@ -85,6 +86,7 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 			if steps > maxSteps || (c.after >= 0 && s.placed[c.after] == 0) {
 				return false, state
 			}
+
 			next, ok := step(s.state, c.call, c.got)
 			if ok {
 				s.state = next
@@ -95,6 +97,7 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 			return ok || c.got == nil, s
 		},
 	}, ops, 0)
+
 	switch {
 	case result == porcupine.Ok:
 		return nil

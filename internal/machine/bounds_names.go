@@ -31,6 +31,7 @@ func (m *Machine) used() *command.Bounds {
 		OnceKeys:     uint64(m.onceKeys.Keys.Len()),
 		OnceBytes:    max(m.onceKeys.Keys.Bytes(), m.onceKeys.Requests.Bytes()),
 	}
+
 	m.tasks.Usage(used)
 	return used
 }

@@ -74,10 +74,12 @@ func sharesNoField(b []byte, v reflect.Value) bool {
 	if !isMap(b[0]) || v.Kind() != reflect.Struct || !v.IsZero() || way(v.Type(), 1) >= 0 {
 		return false
 	}
+
 	layout := layoutOf(v.Type())
 	if layout == nil || len(layout.fields) == 0 {
 		return false
 	}
+
 	w := walk{rest: b, budget: MaxElements}
 	if _, n := w.next(); n == 0 {
 		return false
@@ -85,6 +87,7 @@ func sharesNoField(b []byte, v reflect.Value) bool {
 	if first, _ := w.next(); layout.fields[string(content(first))].Type != nil { // as in nearly every payload
 		return false
 	}
+
 	items := new(adapter).open(b)
 	for entry := range slices.Chunk(items, 2) {
 		key := string(content(entry[0]))
@@ -96,6 +99,7 @@ func sharesNoField(b []byte, v reflect.Value) bool {
 			return false
 		}
 	}
+
 	return true
 }
 

@@ -147,6 +147,7 @@ func (c *converter) tagged(tag string, argument []byte) error {
 	switch tag {
 	case TagMap:
 		return c.pairs(argument)
+
 	case TagFloat32, TagFloat64:
 		bits := 64
 		if tag == TagFloat32 {
@@ -155,6 +156,7 @@ func (c *converter) tagged(tag string, argument []byte) error {
 		if rawjson.IsNumber(argument) {
 			text = string(argument)
 		}
+
 		f, err := strconv.ParseFloat(text, bits)
 		switch {
 		case err != nil:
@@ -163,6 +165,7 @@ func (c *converter) tagged(tag string, argument []byte) error {
 			return c.EncodeFloat32(float32(f))
 		}
 		return c.EncodeFloat64(f)
+
 	case TagTime:
 		t, err := time.Parse(time.RFC3339Nano, text)
 		if err != nil {
@@ -170,6 +173,7 @@ func (c *converter) tagged(tag string, argument []byte) error {
 		}
 		return c.EncodeTime(t)
 	}
+
 	b, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "="))
 	switch {
 	case err != nil || argument[0] != '"':
@@ -177,6 +181,7 @@ func (c *converter) tagged(tag string, argument []byte) error {
 	case tag == TagBinary:
 		return c.EncodeBytes(append([]byte{}, b...))
 	}
+
 	if err := Check(b, MaxElements); err != nil {
 		return err
 	}

@@ -86,6 +86,7 @@ func (r *jsonReader) readText(doc []byte, v reflect.Value, base64 bool) error {
 	}
 	ownsJSON := hasUnmarshalJSON(t) || hasUnmarshalText(t)
 	ownsMsgpack := way(t, 1) == wayCustom || way(t, 1) == wayMsgpack
+
 	doc = bytes.TrimSpace(doc)
 	if t.Kind() == reflect.Pointer && doc[0] != 'n' && t.Elem().Kind() != reflect.Pointer {
 		if v.IsNil() {
@@ -93,6 +94,7 @@ func (r *jsonReader) readText(doc []byte, v reflect.Value, base64 bool) error {
 		}
 		return r.readText(doc, v.Elem(), base64)
 	}
+
 	ambiguous := hasAmbiguousValues(t)
 	switch {
 	case ownsJSON && !hasGoNames(doc, t):
@@ -102,10 +104,12 @@ func (r *jsonReader) readText(doc []byte, v reflect.Value, base64 bool) error {
 			return nil
 		}
 	}
+
 	readParts := r.partsReader(doc, t)
 	if ambiguous && readParts != nil {
 		return readParts(doc, v, base64)
 	}
+
 	refusal := tryJSON(doc, v)
 	switch tag, _ := tagOf(doc); {
 	case refusal == nil:
@@ -218,12 +222,14 @@ func (r *jsonReader) readMembers(doc []byte, v reflect.Value, _ bool) error {
 			}
 			continue
 		}
+
 		switch {
 		case !found:
 			return fmt.Errorf("%w: %v has no field %.64q", ErrMalformed, t, key)
 		case f.Index == nil:
 			continue
 		}
+
 		field := v
 		for _, i := range f.Index {
 			if field.Kind() == reflect.Pointer && field.IsNil() {
@@ -231,6 +237,7 @@ func (r *jsonReader) readMembers(doc []byte, v reflect.Value, _ bool) error {
 			}
 			field = reflect.Indirect(field).Field(i)
 		}
+
 		read := r.readText
 		if !field.CanSet() { // an embedded struct that is not exported, given as a whole
 			read = r.readHidden
@@ -241,6 +248,7 @@ func (r *jsonReader) readMembers(doc []byte, v reflect.Value, _ bool) error {
 		}
 		r.doubt.locate(before, f)
 	}
+
 	return nil
 }
 

@@ -63,10 +63,12 @@ func ReadPayload(b []byte, v any) (Doubt, error) {
 		err := r.unmarshalText(doc, v)
 		return r.doubt, err
 	}
+
 	t := reflect.TypeOf(v)
 	if t == nil || t.Kind() != reflect.Pointer || len(b) == 0 {
 		return Doubt{}, Unmarshal(b, v)
 	}
+
 	// A bare string has no mark, but Marshal writes the types with a text form as bytes.
 	fromJSON := (markedJSON(b) && way(t, 1) < 0) || (msgpcode.IsString(b[0]) && way(t, 1) > wayMsgpack && t.Elem().Kind() != reflect.String)
 	if fromJSON && Check(b, MaxElements) == nil {
@@ -76,12 +78,14 @@ func ReadPayload(b []byte, v any) (Doubt, error) {
 		}
 		return r.doubt, nil
 	}
+
 	err := Unmarshal(b, v)
 	if err != nil && (isMap(b[0]) || isArray(b[0])) && way(t, 1) < 0 && Check(b, MaxElements) == nil {
 		if err := new(adapter).value(b, t, ""); err != nil {
 			return Doubt{}, fmt.Errorf("decode %T: %w", v, err)
 		}
 	}
+
 	if err == nil && sharesNoField(b, reflect.ValueOf(v)) {
 		return Doubt{Kind: NoSharedField}, nil
 	}
@@ -123,12 +127,14 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 	for i := 0; i < MaxDepth && t.Kind() == reflect.Pointer; i++ {
 		t = t.Elem()
 	}
+
 	if a.methodsFirst && hasUnmarshalJSON(t) && b[0] != msgpcode.Nil && !msgpcode.IsBin(b[0]) && !msgpcode.IsExt(b[0]) && !convertedHasGoNames(b, t) {
 		if converted, ok := viaJSON(b, t, false); ok {
 			a.out = append(a.out, converted...)
 			return nil
 		}
 	}
+
 	switch kind := t.Kind(); {
 	case b[0] == msgpcode.Nil:
 		a.out = append(a.out, b...)
@@ -139,6 +145,7 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 		return a.structure(a.open(b), t)
 	case a.fromJSON && kind == reflect.Struct && t.NumField() > 0 && isEmptyArray(b): // msgpack would read a zero struct
 		return mismatch(b, t, ErrMalformed)
+
 	case isMap(b[0]) && kind == reflect.Map:
 		a.doubt.noteMethod(t)
 		for entry := range slices.Chunk(a.open(b), 2) {
@@ -150,6 +157,7 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 			}
 		}
 		return nil
+
 	case isArray(b[0]) && (kind == reflect.Slice || kind == reflect.Array) && t.Elem().Kind() != reflect.Uint8:
 		a.doubt.noteMethod(t)
 		for i, item := range a.open(b) {
@@ -159,6 +167,7 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 		}
 		return nil
 	}
+
 	return a.scalar(b, t, tag)
 }
 
@@ -182,6 +191,7 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 			all = append(all, f)
 		}
 	}
+
 	for entry := range slices.Chunk(items, 2) {
 		key, tag := string(content(entry[0])), ""
 		i := slices.IndexFunc(all, func(f reflect.StructField) bool { return isCalled(f, key) })
@@ -194,11 +204,13 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 			}
 			tag, a.usedJSON = all[i].Tag.Get("json"), true
 		}
+
 		f := all[i]
 		if seen[name(f)] {
 			return fmt.Errorf("%w: field %s is given twice", ErrMalformed, f.Name)
 		}
 		seen[name(f)] = true
+
 		encoded, err := Marshal(name(f))
 		a.out = append(a.out, encoded...)
 		start, before := len(a.out), a.doubt
@@ -210,6 +222,7 @@ func (a *adapter) structure(items [][]byte, t reflect.Type) error {
 		}
 		a.doubt.noteField(before, layout, f, a.out[start:])
 	}
+
 	return nil
 }
 

@@ -24,12 +24,14 @@ func prune(out, b []byte, v reflect.Value) (all, rest []byte) {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
+
 	w := walk{rest: b, budget: MaxElements}
 	head, values := w.next()
 	rest = w.rest
 	if values > 0 && v.IsValid() && way(v.Type(), 0) >= 0 {
 		v = reflect.Value{}
 	}
+
 	if !isMap(head[0]) {
 		out = append(out, head...)
 		list := (v.Kind() == reflect.Slice || v.Kind() == reflect.Array) && v.Len() == values
@@ -42,6 +44,7 @@ func prune(out, b []byte, v reflect.Value) (all, rest []byte) {
 		}
 		return out, rest
 	}
+
 	members, start, kept := membersByKey(v), len(out), uint32(0)
 	out = append(out, 0xdf, 0, 0, 0, 0) // a map whose length is filled in below
 	for range values / 2 {
@@ -56,6 +59,7 @@ func prune(out, b []byte, v reflect.Value) (all, rest []byte) {
 			kept++
 		}
 	}
+
 	binary.BigEndian.PutUint32(out[start+1:], kept)
 	return out, rest
 }

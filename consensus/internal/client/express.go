@@ -56,6 +56,7 @@ func (l *RemoteLink) runExpress(ctx context.Context) {
 func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	opening, opened := context.WithTimeout(ctx, lag.Stretch(l.client.cfg.Transport, protocol.OpenTimeout))
 	st, err := l.client.cfg.Transport.Open(opening, l.Name, transport.ClassCommand)
 	opened()
@@ -64,6 +65,7 @@ func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
+
 	lane := &RemoteLink{client: l.client, Name: l.Name, Relayed: l.Relayed, stream: st}
 	lane.out.Ready = wait.NewSignal()
 	if !lane.greet(nil) || lane.term.Load() != l.term.Load() {
@@ -72,11 +74,13 @@ func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	if l.ticket != 0 && st.WriteFrames(wire.AppendFrame(nil, protocol.FrameExpress, binary.AppendUvarint(nil, l.ticket))) != nil {
 		return false
 	}
+
 	l.express.Store(lane)
 	select {
 	case <-l.expressWanted: // asked for again while it was being opened
 	default:
 	}
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer cancel()

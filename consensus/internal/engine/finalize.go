@@ -58,6 +58,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(e.ctx, func() { cancel(outcome.ErrClosed) })()
+
 	var (
 		to       = e.versions.Level
 		limit    = time.Now().Add(config.VersionGrace(e.cfg.Pace))
@@ -69,6 +70,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 		if err == nil && have >= to {
 			return nil
 		}
+
 		if err == nil {
 			found, unsure, denied := e.askToFinalize(ctx)
 			if denied != nil {
@@ -79,6 +81,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 				refusal = &outcome.VersionError{Need: to, Have: have, Blockers: found}
 			}
 		}
+
 		if refusal != nil && time.Now().After(limit) {
 			return fmt.Errorf("finalize: %w", refusal)
 		}
@@ -86,6 +89,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 			wait.Await(ctx, voter.ReviewTicks*e.cfg.Pace.Tick, e.changed(), nil)
 		}
 	}
+
 	switch {
 	case proposed:
 		return outcome.NewUnknownError(fmt.Errorf("finalize: %w", outcome.ContextError(ctx)), func(ctx context.Context) (any, error) { return nil, e.Finalize(ctx) })

@@ -152,6 +152,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		urgent = began.Add(min(finishWait, deadline.Sub(began)/2))
 	}
+
 	verdict, heard := voters.HandingOver, began
 	for {
 		_, _, hintChanged := e.hint.Read()
@@ -160,6 +161,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		if late {
 			flags |= voter.LeaveUrgent
 		}
+
 		answer, err := e.askToDepart(ctx, flags)
 		if voter.RemoteCode(err) == transport.NotFound {
 			answer, err = e.askFirstRelease(ctx)
@@ -167,6 +169,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		if err == nil {
 			verdict, heard = answer, time.Now()
 		}
+
 		// A voter waits longer: nodes that stop with it need its vote after their handlers have drained.
 		waited := late && (time.Since(began) > 2*finishWait || e.ownVerdict() == voters.Released)
 		switch {
@@ -183,6 +186,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		case time.Since(heard) > lag.Of(e).Stretch(leaderlessWait):
 			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", outcome.ErrNoQuorum, err)
 		}
+
 		wait.Await(ctx, e.cfg.Pace.Tick, hintChanged, nil)
 	}
 }

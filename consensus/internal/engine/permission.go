@@ -121,9 +121,11 @@ func (r *vettedRoster) Peers() []config.Peer {
 func (r *vettedRoster) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	gossip := r.Roster.Changed()
 	for news := true; ctx.Err() == nil; {
 		peers := r.Roster.Peers()
+
 		r.mu.Lock()
 		present := make(map[string]*vetting, len(peers))
 		for _, p := range peers {
@@ -132,6 +134,7 @@ func (r *vettedRoster) run(ctx context.Context) {
 				v = &vetting{boot: p.Boot}
 			}
 			present[p.Name] = v
+
 			claims := p.Voter || p.Leader || (p.Eligible && p.Phase == config.PhaseFresh) || (r.leads && !p.NonVoter)
 			if claims && !p.Dead && !v.busy && !time.Now().Before(v.next) {
 				v.busy = true
@@ -139,11 +142,13 @@ func (r *vettedRoster) run(ctx context.Context) {
 				wg.Go(func() { r.vet(ctx, name, v) })
 			}
 		}
+
 		r.known = present
 		if news {
 			r.broadcast()
 		}
 		r.mu.Unlock()
+
 		wait.Await(ctx, vetRetry, gossip, r.bell)
 		select {
 		case <-gossip:

@@ -23,6 +23,7 @@ func (e *Engine) dropRetiredLog(r *retiredLog) {
 	if e.cfg.Dir == "" || g == nil || g.Has(id.RaftID) || e.Err() != nil || (r.checked == id && !r.exists) {
 		return
 	}
+
 	opts := wal.Options{FS: e.store.FS, Dir: e.store.LogDir(), Cluster: g.Hash(), RaftID: id.RaftID}
 	if r.checked != id {
 		exists, err := wal.HasRetired(opts)
@@ -34,16 +35,19 @@ func (e *Engine) dropRetiredLog(r *retiredLog) {
 			return
 		}
 	}
+
 	s := e.quorumStatus()
 	replaced := e.member() != nil || s.Tolerates > 0
 	// Without a leader the old log may be the only copy of some writes, so not even a full disk justifies deleting it.
 	if _, full := e.blocked.state(); !replaced && (!full || s.Leader == "") {
 		return
 	}
+
 	e.entry <- struct{}{}
 	defer func() { <-e.entry }()
 	err := wal.DropRetired(opts, e.founder.Identity().Started)
 	r.exists = vfs.IsShortage(err)
+
 	switch {
 	case r.exists:
 		e.storageWaits("the removal of the old log", err)

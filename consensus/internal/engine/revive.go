@@ -29,6 +29,7 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 	var attempt revivalAttempt
 	var logged time.Time
 	e.census.lastLed.Store(new(time.Now()))
+
 	for asked := time.Now(); ctx.Err() == nil; {
 		changed := e.cfg.Roster.Changed()
 		peers, led := e.cfg.Roster.Peers(), e.hasLeader()
@@ -38,6 +39,7 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 			e.census.everLed.Store(true)
 			e.census.confirmed.Store(nil)
 		}
+
 		if led || !e.mayInherit(peers) {
 			asked, attempt, logged = time.Now(), revivalAttempt{}, time.Now()
 			e.census.obstacle.Store(nil)
@@ -48,6 +50,7 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 				e.census.obstacle.Store(nil)
 				continue
 			}
+
 			e.census.obstacle.Store(new(display.Text(err.Error())))
 			if logged.IsZero() {
 				logged = asked
@@ -59,6 +62,7 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 				e.cfg.Logger.Warn("consensus: there is no leader, and the cluster cannot continue by itself", "node", e.cfg.Name, "why", display.Error(err))
 			}
 		}
+
 		wait.Await(ctx, censusInterval, changed, nil)
 	}
 }
@@ -100,11 +104,13 @@ func (e *Engine) decide(ctx context.Context, a *revivalAttempt, probe bool) (d d
 	if d.reports, err = e.takeCensus(ctx, probe); err != nil {
 		return d, err
 	}
+
 	evidence := forming.Evidence{Nodes: d.reports, Lease: e.cfg.ReviveAfter}
 	if !a.certain.IsZero() {
 		evidence.Waited = time.Since(a.certain)
 	}
 	d.Start, err = forming.Decide(evidence)
+
 	if store := e.backupStore.Load(); store != nil && (err == nil || isWait(err) || errors.Is(err, forming.ErrUncertain)) {
 		if d.claim, err = (*store).LastClaim(ctx); err != nil {
 			return d, err
@@ -115,6 +121,7 @@ func (e *Engine) decide(ctx context.Context, a *revivalAttempt, probe bool) (d d
 	if d.Heir != "" && d.Heir != e.cfg.Name {
 		err = fmt.Errorf("%s is about to continue it", d.Heir)
 	}
+
 	switch {
 	case errors.Is(err, forming.ErrUncertain):
 	case err != nil && !isWait(err):
@@ -124,6 +131,7 @@ func (e *Engine) decide(ctx context.Context, a *revivalAttempt, probe bool) (d d
 		e.cfg.Logger.Warn("consensus: a majority of the voters has ended without data directories; this node will continue the cluster once all leases have expired",
 			"node", e.cfg.Name, "wait", e.longestLease())
 	}
+
 	return d, err
 }
 
@@ -149,22 +157,26 @@ func (e *Engine) considerRevival(ctx context.Context, a *revivalAttempt) error {
 func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) (err error) {
 	e.census.reviving.Store(true)
 	defer e.census.reviving.Store(false)
+
 	from, err := e.remains(ctx, d)
 	if err != nil {
 		return err
 	}
+
 	var started bool
 	defer func() {
 		if store := e.backupStore.Load(); store != nil && !started && ctx.Err() == nil {
 			err = errors.Join(err, (*store).Abandon(ctx, from))
 		}
 	}()
+
 	next, err := e.server.PrepareRevival(ctx, e.founder.Genesis(), from, d.reports)
 	if err != nil {
 		return err
 	}
 	empty := from.State == nil
 	from.State = nil // it would keep the old replica in memory
+
 	last, err := e.takeCensus(ctx, true)
 	if err != nil {
 		return err
@@ -177,6 +189,7 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) (err
 	case start.Heir != e.cfg.Name || last[0].Index != d.reports[0].Index:
 		return errors.New("a replica has applied more entries meanwhile")
 	}
+
 	started = true
 	e.lineage.merge(from.Group, from.Lineage)
 	if err := e.replaceLog(next); err != nil {
@@ -186,6 +199,7 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) (err
 		return err
 	}
 	e.campaign()
+
 	if empty {
 		e.cfg.Logger.Error("consensus: the cluster continues with new voters, but no node has its state", "node", e.cfg.Name)
 	} else {
@@ -205,22 +219,26 @@ func (e *Engine) remains(ctx context.Context, d decision) (localstate.Continuati
 	for _, r := range d.reports {
 		epoch = max(epoch, forming.EpochOf(r.Term))
 	}
+
 	own := localstate.Continuation{
 		Group:   forming.Group{Cluster: lost.Group.Cluster, Epoch: forming.NextEpoch(epoch, bootstrap.RandomID())},
 		Lineage: forming.Lineage{Generation: d.Generation, Continues: lost.Group.Cluster},
 	}
+
 	if v := e.member(); v != nil && !v.Unseeded() {
 		at := v.Position()
 		own.Index, own.Incarnation, own.Base = at.Index, command.IncarnationOf(at.Rev), at.Base
 		own.State, own.Source, own.Current = v.CloneApplied, "the replica of this node", at.Current
 		own.Lineage.Origin, own.Lineage.Age = cmp.Or(lost.Lineage.Origin, lost.Group.Cluster), lost.Lineage.Age
 	}
+
 	if store := e.backupStore.Load(); store != nil {
 		var err error
 		if own, err = (*store).Continue(ctx, own, d.FromStore); err != nil {
 			return own, err
 		}
 	}
+
 	if !own.Lineage.Known() && !e.storeDecidesLineage() {
 		own.Lineage.Origin = bootstrap.RandomID() // it starts empty
 	}

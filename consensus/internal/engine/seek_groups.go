@@ -53,17 +53,20 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 		yielded: map[uint64]bool{}, vacated: map[netip.AddrPort]uint64{},
 	}
 	defer s.meetings.Wait()
+
 	joined := time.Now()
 	for pause := callEvery; wait.Sleep(ctx, pause+config.Backoff(e.cfg.Roster)); {
 		if g := e.group(); g.Epoch == 0 && !e.storeDecidesLineage() {
 			e.lineage.merge(g, forming.Lineage{Origin: g.Cluster, Generation: 1, Age: time.Since(joined)})
 		}
+
 		own, seeds := e.standing(), e.cfg.Roster.Seeds()
 		if time.Since(s.lookedAt) >= meetEvery {
 			s.lookedAt = time.Now()
 			s.learnLineage(ctx, own)
 			s.meetRivals(ctx, own, seeds)
 		}
+
 		pause = callEvery
 		switch {
 		case own.Durable || len(seeds) == 0:
@@ -75,6 +78,7 @@ func (e *Engine) seekOtherGroups(ctx context.Context) {
 		default:
 			pause = meetEvery
 		}
+
 		if addrs := s.yieldedAddrs(own); len(addrs) > 0 {
 			s.meetSome(ctx, addrs, 1)
 			pause = callEvery
@@ -146,6 +150,7 @@ func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seed
 	if own.Superseded || (!own.HasState && !own.Unseeded && own.Leaderless < forming.Stranded) {
 		return
 	}
+
 	peers := s.e.cfg.Roster.Peers()
 	var replicas, others []netip.AddrPort
 	for _, p := range s.runningStrangers() {
@@ -160,6 +165,7 @@ func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seed
 			replicas = append(replicas, p.Addr)
 		}
 	}
+
 	due := time.Since(s.seedAskAt) >= askSeedEvery
 	if !own.Durable || due { // two clusters with directories stay side by side for good
 		s.meetSome(ctx, replicas, 1)
@@ -167,6 +173,7 @@ func (s *groupSeeker) meetRivals(ctx context.Context, own forming.Standing, seed
 			s.meetSome(ctx, []netip.AddrPort{*leader}, 1)
 		}
 	}
+
 	if due {
 		s.seedAskAt = time.Now()
 		s.meetSome(ctx, others, 1) // it may have become a replica since gossip told of it

@@ -18,16 +18,19 @@ func (e *Engine) hideSuperseded(s *Status) {
 	}
 	member := e.member()
 	running[e.cfg.Name] = config.Announcement{RaftID: e.founder.Identity().RaftID, Voter: member != nil && member.Votes()}
+
 	seats := e.knownSeats()
 	if seats == nil {
 		seats = e.voterSeats()
 	}
+
 	for _, seat := range seats {
 		now, runs := running[seat.Name]
 		// Without a replica, the seats may be older than what gossip says.
 		if !runs || now.RaftID == seat.ID || (member == nil && now.Voter) {
 			continue
 		}
+
 		// A voter that is being replaced is in Voters until the change has ended.
 		for _, names := range []*[]string{&s.Voters, &s.Standbys} {
 			own := slices.ContainsFunc(seats, func(o command.Seat) bool { return o.ID == now.RaftID && o.Voter == (names == &s.Voters) })

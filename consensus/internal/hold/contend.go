@@ -17,6 +17,7 @@ const recallWait = 250 * time.Millisecond
 func contend(ctx, caller context.Context, s *session.Session, own bool, r Request) (*Hold, command.Result, error) {
 	c := cacheOf(s.Keeper(), false)
 	releases, inUse := c.makeWay(&r)
+
 	began := time.Now()
 	h, res, err := acquire(ctx, caller, s, own, r)
 	if h == nil && err == nil && len(releases) > 0 { // a release stays behind writes, which a request overtakes
@@ -26,6 +27,7 @@ func contend(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	if err != nil || inUse || !refusedByRetained(res) {
 		return h, res, err
 	}
+
 	// The refusal has recalled the lock. Only its node knows whether it is in use.
 	patience := recallWait + 4*min(time.Since(began), time.Second)
 	if len(r.More) == 0 {
@@ -33,6 +35,7 @@ func contend(ctx, caller context.Context, s *session.Session, own bool, r Reques
 		h, _, err = acquire(ctx, caller, s, own, r)
 		return h, res, err
 	}
+
 	// In the queues of several locks the request would block the free ones, so it tries again instead.
 	deadline := time.Now().Add(patience)
 	retry := wait.Backoff{First: recallWait / 64, Max: patience}
@@ -42,6 +45,7 @@ func contend(ctx, caller context.Context, s *session.Session, own bool, r Reques
 		}
 		h, res, err = acquire(ctx, caller, s, own, r)
 	}
+
 	return h, res, err
 }
 

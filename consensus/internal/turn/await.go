@@ -44,6 +44,7 @@ func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, a Att
 	send, isNew := qs.complete(q, &claim, len(a.Written) > 0)
 	p := poll{queues: qs, queue: q, rivals: a.Lost, moved: time.Now(), query: command.Query{Kind: command.QueryTurn, Name: claim.Keys[0], Seq: claim.ID}}
 	sent := time.Now()
+
 	for {
 		if send {
 			began := time.Now()
@@ -55,6 +56,7 @@ func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, a Att
 				return Local
 			}
 		}
+
 		res, err := qs.cluster.Query(ctx, &p.query)
 		if err == nil && res.Code == command.NotFound && !send { // it ran out, or the replica has restarted
 			send = true
@@ -63,12 +65,14 @@ func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, a Att
 		if err != nil || !p.note(res) {
 			return None
 		}
+
 		if p.ahead == 0 {
 			if isNew && p.locally(ctx, 0) {
 				return Local
 			}
 			return Remote
 		}
+
 		if time.Since(p.moved) > giveUpAfter || !p.pause(ctx) {
 			return None
 		}

@@ -64,6 +64,7 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
 		c.Release(nil, false)
 		return None
 	}
+
 	if c.queue == nil {
 		c.queues, c.queue = qs, qs.join(keys, a.Key)
 	}
@@ -85,6 +86,7 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
 			}
 		}
 	}
+
 	// A turn may have to cover a first run, the wait for the turn and a second run.
 	length := min((4*a.Took+lengthStep/2).Truncate(lengthStep)+lengthStep, MaxAttempt)
 	grant := qs.await(ctx, q, command.Turn{Keys: keys, Length: uint64(length), Again: crowded}, a)

@@ -111,21 +111,25 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 	if g == nil {
 		return raw, nil
 	}
+
 	var c command.Cmd
 	_ = c.Decode(raw) // lawful has decoded it
 	v := g.voter
 	v.mu.RLock()
 	clusterVersion, settled := v.machine.Version(), v.machine.Settled(&c)
 	v.mu.RUnlock()
+
 	r := g.access.Command(c, clusterVersion)
 	if r == nil {
 		return nil, refuse(g.access.Request(g.who, nil))
 	}
+
 	// A copy of a command that was applied under an earlier policy gets its stored answer: a
 	// refusal would say that nothing had happened.
 	if settled && g.relation(c.Session) == harmless {
 		return raw, nil
 	}
+
 	lost, no := g.sessions(r)
 	if no != nil {
 		return nil, no
@@ -133,9 +137,11 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 	if r.Opens && !g.mayOpen(r) {
 		return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the session would have the name or the directory of another node"))
 	}
+
 	if c.Op.Batched() && !r.Releases {
 		return g.batch(c, raw, clusterVersion)
 	}
+
 	switch denied := g.accesses(r); {
 	case denied != nil:
 		return nil, refuse(denied)

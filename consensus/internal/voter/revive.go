@@ -41,6 +41,7 @@ type Revived struct {
 // PrepareRevival builds that snapshot for this node. It changes nothing.
 func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from localstate.Continuation, reports []forming.Report) (_ *Revived, err error) {
 	defer machine.Contain("the restart of a cluster that has lost its majority", &err)
+
 	m := machine.New()
 	if from.State != nil {
 		if m, err = from.State(ctx); err != nil {
@@ -50,6 +51,7 @@ func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from
 	if forming.EpochOf(m.Term()) >= from.Group.Epoch {
 		return nil, errors.New("the state is of a later group than any that is known; check that the claims in the backup store were not removed")
 	}
+
 	clusterVersion := m.Version()
 	var retired []uint64
 	for _, report := range reports {
@@ -61,11 +63,13 @@ func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from
 	if clusterVersion > srv.versions.Level {
 		return nil, command.UnsupportedVersion(uint64(clusterVersion))
 	}
+
 	r := &Revived{ID: bootstrap.RandomID(), index: max(m.Applied(), from.Index) + revivalIndexGap, term: forming.FirstTerm(from.Group.Epoch)}
 	heir := command.Seat{ID: r.ID, Name: srv.cfg.Name, Zone: srv.cfg.Zone}
 	if err := m.Regroup(r.index, r.term, uint8(clusterVersion), time.Now().UnixNano(), heir, retired); err != nil {
 		return nil, err
 	}
+
 	if !g.Seeded || m.Incarnation > 0 { // otherwise the leader seeds it, as in a new cluster
 		// At version 3, Admin.Restore of an older build would repeat an incarnation of the revisions if the tokens
 		// stayed behind it. That risk is taken only where nothing but the clock keeps tokens increasing.
@@ -76,6 +80,7 @@ func (srv *Server) PrepareRevival(ctx context.Context, g *founding.Genesis, from
 			return nil, err
 		}
 	}
+
 	r.state = m
 	return r, nil
 }

@@ -96,10 +96,12 @@ func (u *upgrader) step(ctx context.Context) {
 	if to != u.target {
 		u.target, u.clearSince, u.logged = to, time.Time{}, ""
 	}
+
 	if found := config.Blockers(to, members, v.seats.Load().All, true); len(found) > 0 {
 		u.blocked(found)
 		return
 	}
+
 	if u.clearSince.IsZero() {
 		u.clearSince = time.Now()
 	}
@@ -109,6 +111,7 @@ func (u *upgrader) step(ctx context.Context) {
 			u.blocked(found)
 			return
 		}
+
 		wait, why := config.FinalizeWait(to, append(members, failed...))
 		if left := wait - time.Since(u.clearSince); left > 0 {
 			if u.isNews(wait.String()) {
@@ -118,6 +121,7 @@ func (u *upgrader) step(ctx context.Context) {
 			return
 		}
 	}
+
 	// After an error the next step tries again.
 	if found, _ := v.raiseVersion(ctx, u.office, to); len(found) > 0 {
 		u.blocked(found)
@@ -154,11 +158,13 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 	if v.view.Load().busy || v.seats.Load() != seats {
 		return nil, errSeatsChanging
 	}
+
 	result := make(verdictSink, 1)
 	cmd := command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: uint64(to)})}
 	if !v.propose(protocol.Proposal{Sink: result, Op: cmd.Op, Cmd: cmd.Encode()}) {
 		return nil, outcome.ErrOverloaded
 	}
+
 	select {
 	case what := <-result:
 		if what != protocol.Answered {
@@ -169,6 +175,7 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+
 	if !o.bootstrapping() && !v.Unseeded() {
 		v.cfg.Logger.Info("consensus: the cluster version is finalized; older builds cannot join", "cluster_version", to)
 	}

@@ -63,25 +63,30 @@ func (r *Request) onSessions(c *command.Cmd) bool {
 		r.decode(c, &m)
 		r.Opens, r.Node, r.Origin = true, m.Node, m.Origin
 		r.session(m.Session, Resumed)
+
 	case command.OpKeepAlive:
 		var m command.KeepAlive
 		r.decode(c, &m)
 		for _, id := range m.Sessions {
 			r.session(id, Renewed)
 		}
+
 	case command.OpCloseSession:
 		r.decode(c, new(command.CloseSession))
 	case command.OpSuspend, command.OpAcknowledge: // they have no body
 	case command.OpLend:
 		r.decode(c, new(command.Lend))
+
 	case command.OpEndSession:
 		var m command.EndSession
 		r.decode(c, &m)
 		r.cluster(Admin)
 		r.session(m.Session, Ended)
+
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -98,6 +103,7 @@ func (r *Request) onLocks(c *command.Cmd) bool {
 		for _, hold := range m.Lineage {
 			r.session(hold.Session, Lineage)
 		}
+
 	case command.OpCancelWait:
 		var m command.CancelWait
 		r.decode(c, &m)
@@ -108,6 +114,7 @@ func (r *Request) onLocks(c *command.Cmd) bool {
 		r.decode(c, &m)
 		r.name(Write, r.space(m.Space), m.Name)
 		r.Releases = true
+
 	case command.OpAnnounce:
 		var m command.Announce
 		r.decode(c, &m)
@@ -116,6 +123,7 @@ func (r *Request) onLocks(c *command.Cmd) bool {
 		var m command.Downgrade
 		r.decode(c, &m)
 		r.name(Write, Lock, m.Name)
+
 	case command.OpRevoke:
 		var m command.Revoke
 		r.decode(c, &m)
@@ -128,13 +136,16 @@ func (r *Request) onLocks(c *command.Cmd) bool {
 		var m command.Resize
 		r.decode(c, &m)
 		r.name(Manage, Semaphore, m.Name)
+
 	case command.OpAdmit:
 		var m command.Admit
 		r.decode(c, &m)
 		r.name(Write, Fence, m.Name)
+
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -144,6 +155,7 @@ func (r *Request) onData(c *command.Cmd) bool {
 		var m command.Txn
 		r.decode(c, &m)
 		r.txn(&m)
+
 	case command.OpTurn: // a claim delays other writers, which a reader must not do
 		var m command.Turn
 		r.decode(c, &m)
@@ -155,10 +167,12 @@ func (r *Request) onData(c *command.Cmd) bool {
 		r.decode(c, &m)
 		r.name(Write, Key, m.Key)
 		r.guard(&m.Guard)
+
 	case command.OpDelete:
 		var m command.Delete
 		r.decode(c, &m)
 		r.deleteRecord(&m)
+
 	case command.OpAdd:
 		var m command.Add
 		r.decode(c, &m)
@@ -171,6 +185,7 @@ func (r *Request) onData(c *command.Cmd) bool {
 		var m command.IDBlock
 		r.decode(c, &m)
 		r.name(Write, Counter, m.Name)
+
 	case command.OpTake:
 		var m command.Take
 		r.decode(c, &m)
@@ -183,6 +198,7 @@ func (r *Request) onData(c *command.Cmd) bool {
 		var m command.SetLimit
 		r.decode(c, &m)
 		r.name(Manage, Limiter, m.Name)
+
 	case command.OpCompact:
 		r.decode(c, new(command.Compact))
 		r.cluster(Admin)
@@ -192,9 +208,11 @@ func (r *Request) onData(c *command.Cmd) bool {
 	case command.OpRestore:
 		r.decode(c, new(command.Restore))
 		r.cluster(Admin)
+
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -264,6 +282,7 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		} else {
 			r.name(Write, Queue, m.Queue)
 		}
+
 	case command.OpSubmit:
 		var m command.Submit
 		r.decode(c, &m)
@@ -274,6 +293,7 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		var m command.Cron
 		r.decode(c, &m)
 		r.submit(m.Queue, m.Tasks)
+
 	case command.OpWant:
 		var m command.Want
 		r.decode(c, &m)
@@ -286,6 +306,7 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		for i := range m.Ends {
 			r.session(m.Ends[i].To, Recipient)
 		}
+
 	case command.OpCancelTask:
 		var m command.CancelTask
 		r.decode(c, &m)
@@ -310,6 +331,7 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		var m command.CloseGroup
 		r.decode(c, &m)
 		r.name(Write, Queue, m.Queue)
+
 	case command.OpPause:
 		var m command.Pause
 		r.decode(c, &m)
@@ -326,9 +348,11 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		var m command.DeleteQueue
 		r.decode(c, &m)
 		r.name(Manage, Queue, m.Queue)
+
 	default:
 		return false
 	}
+
 	return true
 }
 

@@ -46,6 +46,7 @@ func ParseDenial(s string) *Denial {
 		s, found = strings.CutPrefix(s, word)
 		return found
 	}
+
 	quoted := func(after string) (value string) {
 		if skip(after) {
 			q, _ := strconv.QuotedPrefix(s)
@@ -54,6 +55,7 @@ func ParseDenial(s string) *Denial {
 		}
 		return value
 	}
+
 	word := func(after string) (value string) {
 		if end := 0; skip(after) {
 			if end = strings.IndexAny(s, " :"); end < 0 {
@@ -63,9 +65,11 @@ func ParseDenial(s string) *Denial {
 		}
 		return value
 	}
+
 	if !strings.HasPrefix(s, deniedHead) {
 		return nil
 	}
+
 	e := &Denial{Node: quoted(deniedHead), Action: permit.Action(word(deniedVerb)), Kind: permit.Kind(word(" on "))}
 	if e.Kind != permit.Cluster {
 		e.Name = quoted(" ")

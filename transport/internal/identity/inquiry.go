@@ -100,12 +100,14 @@ func (i *Identity) answerInquiry(protocol, serverName string) (config *tls.Confi
 	if !isInquiry || err != nil || len(asked) != 2*nonceSize {
 		return nil, false, nil
 	}
+
 	nonce, key := asked[:nonceSize], random(sha256.Size)
 	for _, k := range i.keys.Load().inquiry {
 		if hmac.Equal(asked, question(k, nonce)) {
 			key = k
 		}
 	}
+
 	ca, err := standIn()
 	if err != nil {
 		return nil, true, err
@@ -118,6 +120,7 @@ func (i *Identity) answerInquiry(protocol, serverName string) (config *tls.Confi
 	if err != nil {
 		return nil, true, err
 	}
+
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol}, SessionTicketsDisabled: true,
 		Certificates:     []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: ca.key}},

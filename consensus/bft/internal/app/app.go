@@ -183,17 +183,20 @@ func (a *App) Apply(txs [][]byte, verify func(*wire.Signed) bool) Outcome {
 	b := &block{mail: map[*stream]*Mail{}, spent: map[*account]*spending{}}
 	a.block = b
 	defer func() { a.block = nil }()
+
 	for tx := range a.valid(txs, verify, wire.KindUpgrade) {
 		b.Rules = max(b.Rules, tx.Upgrade.Rules)
 	}
 	if b.Rules > NewestRules {
 		return b.Outcome
 	}
+
 	ordered := []wire.Kind{wire.KindBatch, wire.KindVote}
 	if a.rules >= SecondRules {
 		a.countSpans(a.valid(txs, verify, wire.KindSpan, wire.KindVote))
 		ordered = []wire.Kind{wire.KindBatch}
 	}
+
 	a.height++
 	for tx := range a.valid(txs, verify, ordered...) {
 		if tx.Kind == wire.KindVote {
@@ -202,13 +205,16 @@ func (a *App) Apply(txs [][]byte, verify func(*wire.Signed) bool) Outcome {
 			a.batch(a.members[tx.Signer], &tx.Batch)
 		}
 	}
+
 	if b.Rules != 0 {
 		a.raise(b.Rules)
 	}
 	a.catchUp()
+
 	for _, m := range b.Mail {
 		m.Letter.Step = a.step
 	}
+
 	return b.Outcome
 }
 

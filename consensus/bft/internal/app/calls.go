@@ -41,18 +41,21 @@ func (a *App) batch(acct *account, b *wire.Batch) {
 	if s == nil {
 		return
 	}
+
 	s.batches.record(b.Number)
 	s.used = a.height
 	if a.block.spent[acct] == nil {
 		a.block.spent[acct] = &spending{}
 	}
 	c := &caller{account: acct, spending: a.block.spent[acct], batch: b, mail: a.mailTo(acct, s)}
+
 	for i := range b.Calls {
 		// The second condition: an amendment in this batch has removed its signer.
 		c.calls++
 		if c.calls > wire.MaxAnswers || acct.streams[b.Client] != s {
 			return
 		}
+
 		answer := wire.Answer{Verdict: wire.Again}
 		if c.work < blockWork && c.bytes < blockBytes {
 			answer = a.call(c, &b.Calls[i])
@@ -61,6 +64,7 @@ func (a *App) batch(acct *account, b *wire.Batch) {
 		if len(answer.Result.Body) > maxAnswer {
 			answer.Result.Body = nil // only the description of a deadlock can be this long
 		}
+
 		c.work++
 		c.bytes += len(answer.Result.Body)
 		c.mail.Letter.Answers = append(c.mail.Letter.Answers, answer)
@@ -93,6 +97,7 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 	if command.DecodeAt(body, &q, MachineVersion) != nil {
 		return invalid("malformed query")
 	}
+
 	switch q.Kind {
 	case command.QueryKey, command.QueryCounter, command.QueryVersion, command.QuerySession:
 	case command.QueryWait:
@@ -102,6 +107,7 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 	default:
 		return notOffered()
 	}
+
 	req, err := permit.Query(&q)
 	if err != nil {
 		return invalid("malformed query")
@@ -109,9 +115,11 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 	if why := a.forbidden(c.account, &req); why != "" {
 		return refusal(wire.Denied, why)
 	}
+
 	if q.Kind == command.QueryHistory && q.Rev == 0 {
 		return wire.Answer{Result: command.Result{Rev: a.machine.Rev()}} // a watch that begins now
 	}
+
 	res := a.read(&q)
 	if res.Code == command.Busy {
 		return wire.Answer{Verdict: wire.Again} // every block continues the cleanup that it waits for

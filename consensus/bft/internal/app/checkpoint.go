@@ -39,18 +39,21 @@ func (a *App) Checkpoint() []byte {
 	for _, r := range a.charter.Replicas {
 		w.Flag(a.votes[wire.KeyOf(r.Key)])
 	}
+
 	position := map[*account]int{}
 	w.Count(len(a.accounts))
 	for i, name := range slices.Sorted(maps.Keys(a.accounts)) {
 		position[a.accounts[name]] = i
 		a.accounts[name].write(&w)
 	}
+
 	w.Count(len(a.sessions))
 	for _, id := range slices.Sorted(maps.Keys(a.sessions)) {
 		w.Uint(uint64(id))
 		w.Count(position[a.sessions[id].owner])
 		a.sessions[id].write(&w)
 	}
+
 	for _, charges := range a.ledger {
 		w.Count(len(charges))
 		for _, name := range slices.Sorted(maps.Keys(charges)) {
@@ -59,6 +62,7 @@ func (a *App) Checkpoint() []byte {
 			w.Uint(charges[name].size)
 		}
 	}
+
 	w.Bytes(a.machine.Encode())
 	return w
 }
@@ -81,6 +85,7 @@ func decode(checkpoint []byte) (*App, error) {
 	if !ok {
 		return nil, errors.New("it does not begin like one")
 	}
+
 	r := wire.NewReader(rest)
 	a := empty()
 	a.rules = r.Uint()
@@ -88,6 +93,7 @@ func decode(checkpoint []byte) (*App, error) {
 		return nil, fmt.Errorf("it has rules %d and state machine version %d, but this build has rules up to %d and version %d: run the build that the other replicas run", a.rules, v, NewestRules, MachineVersion)
 	}
 	a.height, a.step = r.Uint(), r.Uint()
+
 	encoded := slices.Clone(r.Bytes())
 	var charter bft.Charter
 	if err := charter.UnmarshalBinary(encoded); err != nil {
@@ -97,6 +103,7 @@ func decode(checkpoint []byte) (*App, error) {
 	for _, replica := range charter.Replicas {
 		a.votes[wire.KeyOf(replica.Key)] = r.Flag()
 	}
+
 	payer := a.readAccounts(r)
 	for n := r.Count(unlimited); n > 0 && r.OK(); n-- {
 		id, s := command.SessionID(r.Uint()), &session{owner: payer(), holds: map[uint64]hold{}}
@@ -104,11 +111,13 @@ func decode(checkpoint []byte) (*App, error) {
 		s.owner.sessions++
 		a.sessions[id] = s
 	}
+
 	for t := range tables {
 		for n := r.Count(unlimited); n > 0 && r.OK(); n-- {
 			a.ledger.set(t, r.Text(), charge{payer(), r.Uint()})
 		}
 	}
+
 	snapshot := r.Bytes()
 	if err := r.End(); err != nil {
 		return nil, err
@@ -116,9 +125,11 @@ func decode(checkpoint []byte) (*App, error) {
 	if err := a.machine.Restore(snapshot); err != nil {
 		return nil, err
 	}
+
 	if a.machine.Version() != MachineVersion || a.machine.Clock() != a.step*stepNanos {
 		return nil, errors.New("the state machine has another version or time than the rest")
 	}
+
 	return a, nil
 }
 

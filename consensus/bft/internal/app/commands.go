@@ -22,12 +22,14 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 		return invalid("malformed command")
 	}
 	c.work += len(cmd.Done) / elementsAWork
+
 	if why := a.foreign(c.account, cmd.Session); why != "" {
 		return refusal(wire.Denied, why)
 	}
 	if !offered(cmd.Op) {
 		return a.refuse(&cmd, notOffered())
 	}
+
 	req, err := permit.Pinned(&cmd, MachineVersion)
 	if err != nil {
 		c.work += len(body) / elementsAWork // each byte may have been decoded as an element
@@ -37,6 +39,7 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 	if why := a.forbidden(c.account, &req); why != "" {
 		return a.refuse(&cmd, refusal(wire.Denied, why))
 	}
+
 	if cmd.Once.Key != "" {
 		if !c.recent.fits(a.step) {
 			return a.refuse(&cmd, tooManyRecent())
@@ -44,10 +47,12 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 		sum := sha256.Sum256([]byte(c.Name + "\x00" + cmd.Once.Key))
 		cmd.Once.Key = hex.EncodeToString(sum[:16])
 	}
+
 	answer := a.dispatch(c, &cmd)
 	if cmd.Once.Key != "" && answer.Verdict == wire.Answered && answer.Result.Code == command.OK {
 		c.recent.add(a.step, uint64(len(answer.Result.Body)))
 	}
+
 	return answer
 }
 
@@ -59,6 +64,7 @@ func (a *App) dispatch(c *caller, cmd *command.Cmd) wire.Answer {
 		return with(a, c, cmd, (*App).renew)
 	case command.OpAcquire:
 		return with(a, c, cmd, (*App).acquire)
+
 	case command.OpRelease:
 		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.Release) wire.Answer {
 			return a.release(c, cmd, m.Target)
@@ -67,8 +73,10 @@ func (a *App) dispatch(c *caller, cmd *command.Cmd) wire.Answer {
 		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.CancelWait) wire.Answer {
 			return a.release(c, cmd, m.Target)
 		})
+
 	case command.OpTxn:
 		return with(a, c, cmd, (*App).txn)
+
 	case command.OpAdd:
 		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.Add) wire.Answer {
 			return a.count(c, cmd, m.Name)
@@ -77,11 +85,13 @@ func (a *App) dispatch(c *caller, cmd *command.Cmd) wire.Answer {
 		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.SwapCounter) wire.Answer {
 			return a.count(c, cmd, m.Name)
 		})
+
 	case command.OpIDBlock:
 		return with(a, c, cmd, (*App).reserveIDs)
 	case command.OpDelete:
 		return with(a, c, cmd, (*App).deleteRecord)
 	}
+
 	return a.pass(c, cmd)
 }
 
@@ -173,6 +183,7 @@ func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answ
 	if m.Space == command.SpaceElection {
 		h.size += maxAnnounced
 	}
+
 	switch {
 	// A certificate must mean an exclusive hold, and no member may choose its place among the waiters of a lock.
 	case m.Shared || (m.Space == command.SpaceLock && m.Score != 0):
@@ -186,6 +197,7 @@ func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answ
 	case m.LockDelay > 0 && !c.recent.fits(a.step):
 		return a.refuse(cmd, tooManyRecent())
 	}
+
 	if limit := uint64(a.charter.MaxHold); limit > 0 && (m.MaxHold == 0 || m.MaxHold > limit) {
 		m.MaxHold = limit
 	}
@@ -194,13 +206,16 @@ func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answ
 	}
 	m.MaxHold, m.LockDelay = padded(m.MaxHold), padded(m.LockDelay)
 	cmd.Body = command.Encode(m)
+
 	if len(m.Lineage) > 0 {
 		c.work += len(m.Lineage)/elementsAWork + heavyWork // the search for a deadlock
 	}
+
 	answer := a.pass(c, cmd)
 	if s := a.sessions[cmd.Session]; s != nil && a.stands(cmd.Session, cmd.Seq, h) && s.add(cmd.Seq, h) && m.LockDelay > 0 {
 		c.recent.add(a.step, uint64(len(cmd.Body)+recordSize*len(m.More))) // a delay outlives its hold
 	}
+
 	return answer
 }
 
@@ -242,6 +257,7 @@ func (a *App) txn(c *caller, cmd *command.Cmd, m *command.Txn) wire.Answer {
 	if len(m.Submits) > 0 {
 		return a.refuse(cmd, notOffered())
 	}
+
 	more, old, timed := a.ledger.measure(c.account, m)
 	switch {
 	case more > 0 && !c.fits(uint64(more)):
@@ -249,18 +265,21 @@ func (a *App) txn(c *caller, cmd *command.Cmd, m *command.Txn) wire.Answer {
 	case old > maxOldValues:
 		return a.refuse(cmd, invalid(fmt.Sprintf("a transaction returns at most %d bytes of old values", maxOldValues)))
 	}
+
 	if timed {
 		for i := range m.Ops {
 			m.Ops[i].TTL = padded(m.Ops[i].TTL)
 		}
 		cmd.Body = command.Encode(m)
 	}
+
 	c.work += len(m.Ops) / 2
 	before, changes := a.machine.Rev(), len(a.block.Changes)
 	answer := a.pass(c, cmd)
 	for _, e := range a.block.Changes[changes:] {
 		c.work += len(e.Body) / bytesAWork // events copy the old values
 	}
+
 	if answer.Result.Code == command.OK && answer.Result.Rev > before {
 		for i := range m.Ops {
 			if m.Ops[i].Kind == command.KeyAppend {
@@ -268,6 +287,7 @@ func (a *App) txn(c *caller, cmd *command.Cmd, m *command.Txn) wire.Answer {
 			}
 		}
 	}
+
 	return answer
 }
 

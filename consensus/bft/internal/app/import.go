@@ -19,10 +19,12 @@ func Import(c bft.Charter, old *App, floor uint64) (*App, error) {
 	case c.Version != 1:
 		return nil, errors.New("a new cluster must begin with version 1 of its charter")
 	}
+
 	backup, err := machine.Backup(old.machine.Encode())
 	if err != nil {
 		return nil, err
 	}
+
 	a, err := New(c)
 	if err != nil {
 		return nil, err
@@ -30,6 +32,7 @@ func Import(c bft.Charter, old *App, floor uint64) (*App, error) {
 	a.block = &block{}
 	defer func() { a.block = nil }()
 	a.step, a.machine.Incarnation = old.step, floor
+
 	id, seq := command.SessionID(a.run(command.OpOpenSession, &command.OpenSession{TTL: 1, Node: "import"}).N), uint64(1)
 	for piece := range machine.Pieces(backup) {
 		if res := a.execute(&command.Cmd{Session: id, Seq: seq, Floor: seq, Op: command.OpRestore, Body: command.Encode(piece)}, nil); res.Code != command.OK {
@@ -38,6 +41,7 @@ func Import(c bft.Charter, old *App, floor uint64) (*App, error) {
 		seq++
 	}
 	a.execute(&command.Cmd{Session: id, Seq: seq, Op: command.OpCloseSession}, nil)
+
 	a.inheritCharges(old)
 	return a, nil
 }

@@ -29,11 +29,13 @@ func (a *App) forbidden(acct *account, req *permit.Request) string {
 	if req.Opens && (req.Node != acct.Name || req.Origin != 0) {
 		return "a session must have its member's name and no origin" // an origin can end other sessions
 	}
+
 	for _, s := range req.Sessions {
 		if why := a.foreign(acct, s.ID); why != "" {
 			return why
 		}
 	}
+
 	for _, access := range req.Accesses {
 		switch access.Kind {
 		case permit.OnceKey: // each member has its own
@@ -42,6 +44,7 @@ func (a *App) forbidden(acct *account, req *permit.Request) string {
 		default:
 			return unavailable
 		}
+
 		switch {
 		case access.Action != permit.Read && access.Action != permit.Write:
 			return unavailable
@@ -53,6 +56,7 @@ func (a *App) forbidden(acct *account, req *permit.Request) string {
 			return fmt.Sprintf("the charter does not let it %s %s %+q", access.Action, access.Kind, access.Name[:min(len(access.Name), 256)])
 		}
 	}
+
 	return ""
 }
 

@@ -144,6 +144,7 @@ func (p *pending) add(tx *app.Tx, raw []byte) error {
 	id, now := maphash.Bytes(seed, raw), time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.bySigner == nil {
 		p.bySigner = map[wire.Key]*backlog{}
 	}
@@ -152,6 +153,7 @@ func (p *pending) add(tx *app.Tx, raw []byte) error {
 		b = &backlog{txs: map[uint64]pendingTx{}}
 		p.bySigner[tx.Signer] = b
 	}
+
 	if now.Sub(b.swept) >= time.Second {
 		b.swept = now
 		for other, t := range b.txs {
@@ -160,6 +162,7 @@ func (p *pending) add(tx *app.Tx, raw []byte) error {
 			}
 		}
 	}
+
 	limit := maxPendingBatches
 	if tx.Kind == wire.KindVote {
 		limit = maxPendingVotes
@@ -169,6 +172,7 @@ func (p *pending) add(tx *app.Tx, raw []byte) error {
 	if len(b.txs) >= limit || b.bytes+len(raw) > maxPendingBytes {
 		return ErrBusy
 	}
+
 	b.txs[id] = pendingTx{size: len(raw), checked: now, step: tx.Vote.Step}
 	b.bytes += len(raw)
 	return nil

@@ -39,6 +39,7 @@ func plant(dir, name, clock string) error {
 	if err != nil {
 		return err
 	}
+
 	state, err := io.ReadAll(os.Stdin)
 	if err != nil {
 		return err
@@ -47,6 +48,7 @@ func plant(dir, name, clock string) error {
 	if err != nil {
 		return err
 	}
+
 	opts, err := logOptions(dir)
 	if err != nil {
 		return err
@@ -55,6 +57,7 @@ func plant(dir, name, clock string) error {
 	if err != nil {
 		return err
 	}
+
 	_, conf, err := old.InitialState()
 	seat := command.Seat{ID: opts.RaftID, Name: name, Durable: true}
 	err = errors.Join(err, old.Close(), os.RemoveAll(opts.Dir),
@@ -62,6 +65,7 @@ func plant(dir, name, clock string) error {
 	if err != nil {
 		return err
 	}
+
 	planted, err := wal.CreateAt(opts, conf, m.Applied(), m.Term(), m.Encode())
 	if err != nil {
 		return err

@@ -48,21 +48,25 @@ func readFileSet(opts Options, suffix string) (s fileSet, err error) {
 	s.names = slices.DeleteFunc(s.names, func(name string) bool {
 		return !slices.Contains([]string{segmentSuffix, snapshotSuffix, spareSuffix, tmpSuffix}, filepath.Ext(name))
 	})
+
 	i := slices.IndexFunc(s.names, isSegment)
 	s.hasLog = i >= 0
 	if !s.hasLog {
 		return s, nil
 	}
+
 	path := opts.path(s.names[i])
 	file, err := opts.FS.Open(path)
 	if err != nil {
 		return s, err
 	}
 	defer func() { _ = file.Close() }() // nothing was written
+
 	head := make([]byte, segmentHead)
 	if _, err := file.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return s, err
 	}
+
 	opts.RaftID = binary.LittleEndian.Uint64(head[32:])
 	if _, err = parseSegmentHead(head, path, &opts); errors.As(err, new(*CorruptError)) {
 		return s, nil

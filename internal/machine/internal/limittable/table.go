@@ -109,14 +109,17 @@ func (t *Table) Take(a *table.Step, s command.SessionID, c *command.Take) comman
 	if why := command.NameProblem(c.Key); c.Key != "" && why != "" {
 		return table.Invalid("key of a limiter: " + why)
 	}
+
 	l, refused := t.named(c.Name, c.Limit)
 	if l == nil {
 		return refused
 	}
+
 	third := a.ClusterVersion >= version.Third
 	if third && c.N == 0 && l.buckets[c.Key] == nil { // the end of a lease must not undo a Delete
 		return command.Result{Body: command.Encode(&command.Taken{Left: l.now.Burst})}
 	}
+
 	if c.Policy == command.LimitAdopt {
 		t.adopt(a, l, c.Limit)
 	}
@@ -126,6 +129,7 @@ func (t *Table) Take(a *table.Step, s command.SessionID, c *command.Take) comman
 	if c.Limit == l.now {
 		l.usedAt = a.Clock
 	}
+
 	switch {
 	case c.Policy == command.LimitRefuse && !l.knows(c.Limit):
 		return command.Result{Code: command.Mismatch, Body: command.Encode(&l.now)}
@@ -135,6 +139,7 @@ func (t *Table) Take(a *table.Step, s command.SessionID, c *command.Take) comman
 	if l.buckets[c.Key] == nil && !t.room() {
 		return table.Full(command.BoundBuckets, "keys of limiters in use, and leases of them", t.limit.Buckets)
 	}
+
 	t.byName[c.Name] = l
 	b := t.current(l, c.Key, a.Clock)
 	r := t.serve(a, b, s, c)
@@ -290,6 +295,7 @@ func (t *Table) Check(clock uint64) error {
 				return fmt.Errorf("limits: a former limit of %q is invalid", name)
 			}
 		}
+
 		for _, key := range table.SortedKeys(l.buckets) {
 			b := l.buckets[key]
 			limit := b.limit()
@@ -300,16 +306,19 @@ func (t *Table) Check(clock uint64) error {
 				}
 				leased += one.tokens
 			}
+
 			if b.owed < leased*limit.Span || b.owed > limit.Burst*limit.Span || b.at > clock {
 				return fmt.Errorf("P9: %q %q owes %d at %d, with %d tokens leased", name, key, b.owed, b.at, leased)
 			}
 			if b.of != l || int(b.place) >= len(l.used) || l.used[b.place] != b || (b.place > 0 && b.Less(l.used[(b.place-1)/2])) {
 				return fmt.Errorf("limits: %q %q is out of place", name, key)
 			}
+
 			buckets++
 			leases += uint64(len(b.leases))
 		}
 	}
+
 	if buckets != t.buckets || leases != t.leases {
 		return fmt.Errorf("limits: %d buckets and %d leases are counted as %d and %d", buckets, leases, t.buckets, t.leases)
 	}

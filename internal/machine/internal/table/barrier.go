@@ -78,6 +78,7 @@ func (im *MapImage) Names(k *codec.Coder) []string {
 	if im.sorted != nil {
 		return im.sorted
 	}
+
 	var names []string
 	k.Unlocked(func() { names = make([]string, 0, im.size+im.size/32) }) // a few are found in both places
 	for name := range im.live {
@@ -88,6 +89,7 @@ func (im *MapImage) Names(k *codec.Coder) []string {
 			return nil
 		}
 	}
+
 	for id, old := range im.Saved {
 		if old.OK {
 			names = append(names, id.Name)
@@ -96,6 +98,7 @@ func (im *MapImage) Names(k *codec.Coder) []string {
 			return nil
 		}
 	}
+
 	k.Unlocked(func() {
 		slices.Sort(names)
 		im.sorted = slices.Compact(names)

@@ -100,10 +100,12 @@ func (t *Table) holdsUp(w *waiters, l *lane, after []command.TaskID) bool {
 	if w.complete {
 		return false
 	}
+
 	open := slices.Clone(after)
 	if l != nil {
 		open = append(open, cmp.Or(l.blocked.Last, l.head).id)
 	}
+
 	for visited := 0; len(open) > 0 && visited < maxCycleSearch; open = open[1:] {
 		x := t.byID.at(open[0])
 		if w.tasks[open[0]] {
@@ -113,6 +115,7 @@ func (t *Table) holdsUp(w *waiters, l *lane, after []command.TaskID) bool {
 		if x == nil || x.place >= command.StateRunning || w.cleared[x] {
 			continue
 		}
+
 		w.cleared[x], visited = true, visited+1
 		if x.place == command.StateBlocked {
 			open = append(open, cmp.Or(x.mates.Prev, x.lane.head).id)
@@ -121,6 +124,7 @@ func (t *Table) holdsUp(w *waiters, l *lane, after []command.TaskID) bool {
 			open = append(open, x.more.ties.after...)
 		}
 	}
+
 	return false
 }
 
@@ -134,12 +138,14 @@ func (t *Table) checkCycles(q *queue, tasks []command.TaskSpec, duplicate func(i
 		if duplicate(i) {
 			continue
 		}
+
 		after := s.After
 		if s.OrderKey != "" {
 			after = append(inherited[s.OrderKey], after...)
 			after = after[max(len(after)-maxCycleSearch, 0):]
 			inherited[s.OrderKey] = after
 		}
+
 		var l *lane
 		if q != nil {
 			l = q.lanes[s.OrderKey]
@@ -147,11 +153,13 @@ func (t *Table) checkCycles(q *queue, tasks []command.TaskSpec, duplicate func(i
 		if l == nil && len(after) == 0 {
 			continue
 		}
+
 		if w := finder.waitersOf(t, s.Group); w != nil && t.holdsUp(w, l, after) {
 			why := fmt.Sprintf("by its OrderKey or After, the task would wait for one that waits for its group d%x, so neither could run; submit it outside the group, or without that option", uint64(s.Group))
 			return command.Result{Code: command.Conflict, N: uint64(s.Group), Body: []byte(why)}
 		}
 	}
+
 	return command.Result{}
 }
 

@@ -158,6 +158,7 @@ func (q *queue) shift(x *task, from command.TaskState) {
 	if from != command.StateReady && !from.Busy() && x.place != command.StateReady && !x.place.Busy() {
 		return
 	}
+
 	n := q.tenant(x.fairKey())
 	i, found := slices.BinarySearchFunc(n.backlogs, x, compareBacklogs)
 	switch {
@@ -173,12 +174,14 @@ func (q *queue) shift(x *task, from command.TaskState) {
 		n.backlogs[i].heap().Remove(n.backlogs[i].place)
 		n.backlogs = slices.Delete(n.backlogs, i, i+1)
 	}
+
 	if from.Busy() {
 		n.busy--
 	}
 	if x.place.Busy() {
 		n.busy++
 	}
+
 	q.reorder(n, n.turn)
 	if n.busy == 0 && len(n.backlogs) == 0 {
 		q.index(-tenantMemory)

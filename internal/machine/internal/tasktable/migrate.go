@@ -12,10 +12,12 @@ func (t *Table) MigrateToThird() {
 	t.over = slices.DeleteFunc(t.over, func(o outcome) bool {
 		return !slices.ContainsFunc(o.next, func(y *task) bool { return y.awaits(o.id) })
 	})
+
 	untold := map[command.TaskID]bool{} // successes whose tasks may be forgotten already
 	for _, o := range t.over {
 		untold[o.id] = succeeded(o.how)
 	}
+
 	for _, q := range t.queues { // in any order: no queue depends on another
 		q.resumed = true // older versions do not record it
 		q.separateTurns()
@@ -29,6 +31,7 @@ func (t *Table) MigrateToThird() {
 			x = next
 		}
 	}
+
 	for _, o := range t.over {
 		for _, y := range o.next {
 			if y.awaits(o.id) {

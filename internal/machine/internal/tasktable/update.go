@@ -65,12 +65,14 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 		x.changing()
 		x.submitted = a.Wall
 	}
+
 	if left := s.MaxDelay; left != 0 {
 		if x != nil {
 			left -= min(left, uint64(max(table.SubWall(a.Wall, x.submitted), 0)))
 		}
 		s.Delay = min(s.Delay, left)
 	}
+
 	if x == nil {
 		if u := q.uniques[s.Unique]; u != nil {
 			t.free(u)
@@ -78,6 +80,7 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 		t.supersede(q, s.Unique)
 		return t.add(a, q, s)
 	}
+
 	t.supersede(q, s.Unique)
 	r := revision{at: after(a, s.Delay), priority: s.Priority, replace: true, payload: s.Payload, carry: s.Carry}
 	if s.Deadline != 0 {
@@ -88,6 +91,7 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 		x.tie().own = nil
 		x.allow(s.Own)
 	}
+
 	t.revise(a, x, &r)
 	if lateOnArrival(a, s) {
 		t.reject(a, x, failure{})

@@ -86,11 +86,13 @@ func amendCommand() *cobra.Command {
 	charterFile := requiredFlag(cmd, "charter", "the current charter `file`")
 	keyFile := requiredFlag(cmd, "key", "the private key `file` of any member")
 	timeout := cmd.Flags().Duration("timeout", 30*time.Second, "how long to wait for the cluster")
+
 	cmd.RunE = action(func(cmd *cobra.Command, args []string) error {
 		current, next, key, err := readAmendment(*charterFile, args[0], *keyFile)
 		if err != nil {
 			return err
 		}
+
 		var approvals [][]byte
 		for _, path := range args[1:] {
 			approval, err := readApproval(path)
@@ -99,11 +101,13 @@ func amendCommand() *cobra.Command {
 			}
 			approvals = append(approvals, approval)
 		}
+
 		if current.Hash() != next.Hash() { // otherwise only the cluster knows whether it is in force
 			if err := current.CheckAmendment(next, approvals...); err != nil {
 				return err
 			}
 		}
+
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
 		defer cancel()
 		client, err := bft.Dial(ctx, current, key, bft.WithLogger(slog.New(slog.DiscardHandler)))
@@ -111,6 +115,7 @@ func amendCommand() *cobra.Command {
 			return err
 		}
 		defer func() { _ = client.Close() }()
+
 		if client.Charter().Hash() == next.Hash() {
 			printf(cmd, "Version %d of the charter is already in force. Nothing was changed.\n", next.Version)
 			return nil
@@ -118,9 +123,11 @@ func amendCommand() *cobra.Command {
 		if err := client.Amend(ctx, next, approvals...); err != nil {
 			return err
 		}
+
 		printf(cmd, "Version %d of the charter is in force. Give it to every replica, member and resource.\n", next.Version)
 		return nil
 	})
+
 	return cmd
 }
 

@@ -67,6 +67,7 @@ func (d *demo) start(ctx context.Context) error {
 		return err
 	}
 	d.cleanups = append(d.cleanups, func() error { return os.RemoveAll(dir) })
+
 	var listeners []net.Listener
 	var addrs []string
 	for range 8 {
@@ -77,10 +78,12 @@ func (d *demo) start(ctx context.Context) error {
 		d.cleanups = append(d.cleanups, l.Close)
 		listeners, addrs = append(listeners, l), append(addrs, l.Addr().String())
 	}
+
 	var keys map[string]ed25519.PrivateKey
 	if d.charter, keys, err = trialCharter("demo", addrs, []string{"alice", "bob"}); err != nil {
 		return err
 	}
+
 	quiet := slog.New(slog.DiscardHandler)
 	for i, r := range d.charter.Replicas {
 		e, err := engine.Start(ctx, engine.Config{Charter: d.charter, Key: keys[r.Name], Dir: filepath.Join(dir, r.Name), New: true,
@@ -90,12 +93,14 @@ func (d *demo) start(ctx context.Context) error {
 		}
 		d.replicas, d.cleanups = append(d.replicas, e), append(d.cleanups, e.Close)
 	}
+
 	for name, client := range map[string]**bft.Client{"alice": &d.alice, "bob": &d.bob} {
 		if *client, err = bft.Dial(ctx, d.charter, keys[name], bft.WithLogger(quiet), bft.WithSessionTTL(time.Minute)); err != nil {
 			return err
 		}
 		d.cleanups = append(d.cleanups, (*client).Close)
 	}
+
 	printf(d.cmd, "Four replicas run on this machine. They tolerate one that lies.\n")
 	return nil
 }

@@ -32,12 +32,14 @@ func runCommand() *cobra.Command {
 	importFile := cmd.Flags().String("import", "", "with --new: begin a new cluster with the data of this export `file`")
 	finalizeAfter := cmd.Flags().String("finalize-after", "10m", "`wait` after all replicas are upgraded before consenting to newer rules, or \"manual\"")
 	verbose := cmd.Flags().BoolP("verbose", "v", false, "also log debug messages")
+
 	cmd.RunE = action(func(cmd *cobra.Command, _ []string) (err error) {
 		level := slog.LevelInfo
 		if *verbose {
 			level = slog.LevelDebug
 		}
 		cfg := replica.Config{Dir: *dir, New: *isNew, Timeout: *timeout, Logger: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))}
+
 		if cfg.Charter, err = bft.ReadCharter(*charterFile); err != nil {
 			return err
 		}
@@ -52,6 +54,7 @@ func runCommand() *cobra.Command {
 				return fmt.Errorf("--import: %w", err)
 			}
 		}
+
 		if *listen != "" {
 			if cfg.Listener, err = net.Listen("tcp", *listen); err != nil {
 				return fmt.Errorf("--listen: %w", err)
@@ -63,8 +66,10 @@ func runCommand() *cobra.Command {
 				return fmt.Errorf("--peer-listen: %w", err)
 			}
 		}
+
 		return runReplica(cmd.Context(), cfg, *httpAddr)
 	})
+
 	return cmd
 }
 

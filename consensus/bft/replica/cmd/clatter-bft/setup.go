@@ -103,6 +103,7 @@ func initCommand() *cobra.Command {
 	members := cmd.Flags().StringSlice("members", []string{"alice", "bob"}, "the members' names; each may write everything")
 	host := cmd.Flags().String("host", "127.0.0.1", "the replicas' address")
 	port := decimalFlag(cmd, "port", 7400, "the first port; each replica takes two")
+
 	cmd.RunE = action(func(cmd *cobra.Command, args []string) error {
 		if *replicas < 4 || *replicas > 13 {
 			return fmt.Errorf("--replicas is %d; a cluster has 4 to 13", *replicas)
@@ -110,6 +111,7 @@ func initCommand() *cobra.Command {
 		if *port < 1 || *port > 65536-2**replicas {
 			return fmt.Errorf("--port is %d; it must be from 1 to %d", *port, 65536-2**replicas)
 		}
+
 		var addrs []string
 		for i := range 2 * *replicas {
 			addrs = append(addrs, net.JoinHostPort(*host, strconv.Itoa(*port+i)))
@@ -118,10 +120,12 @@ func initCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		dir := args[0]
 		if err := writeTrial(dir, charter, keys); err != nil {
 			return err
 		}
+
 		printf(cmd, "Wrote the charter and %d keys. In %s, start each replica:\n", len(keys), display.Text(dir))
 		for _, r := range charter.Replicas {
 			printf(cmd, "  clatter-bft run --charter charter --key %s.key --dir %[1]s.data --new\n", r.Name)
@@ -129,6 +133,7 @@ func initCommand() *cobra.Command {
 		printf(cmd, "Leave out --new when you start a replica again.\n")
 		return nil
 	})
+
 	return cmd
 }
 

@@ -32,10 +32,12 @@ func statusCommand() *cobra.Command {
 	keyFile := requiredFlag(cmd, "key", "the private key `file` of any member or replica")
 	timeout := cmd.Flags().Duration("timeout", 5*time.Second, "how long to wait for a replica")
 	printCharter := cmd.Flags().Bool("print-charter", false, "print only the charter in force, as f+1 replicas confirm it")
+
 	cmd.RunE = action(func(cmd *cobra.Command, _ []string) error {
 		if *timeout <= 0 {
 			return fmt.Errorf("--timeout is %v; it must be positive", *timeout)
 		}
+
 		charter, err := bft.ReadCharter(*charterFile)
 		if err != nil {
 			return err
@@ -44,6 +46,7 @@ func statusCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
 		defer cancel()
 		answers := make([]answer, len(charter.Replicas))
@@ -59,9 +62,11 @@ func statusCommand() *cobra.Command {
 			})
 		}
 		wg.Wait()
+
 		if !*printCharter {
 			return printStatus(cmd, charter, answers)
 		}
+
 		inForce := confirmedCharter(answers, charter.Faults())
 		if inForce.Version == 0 {
 			return errors.New("too few replicas confirm a charter; leave out --print-charter to see why")
@@ -69,6 +74,7 @@ func statusCommand() *cobra.Command {
 		printf(cmd, "%s", inForce.Format())
 		return nil
 	})
+
 	return cmd
 }
 

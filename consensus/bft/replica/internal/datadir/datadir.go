@@ -83,6 +83,7 @@ func Open(path string, charter bft.Charter, key ed25519.PublicKey, isNew bool) (
 	if err := d.checkOwnership(); err != nil {
 		return nil, err
 	}
+
 	var err error
 	d.fs, d.lock, err = vfs.LockDir(vfs.OS(), d.path, lockFile)
 	if errors.Is(err, vfs.ErrLocked) {
@@ -91,6 +92,7 @@ func Open(path string, charter bft.Charter, key ed25519.PublicKey, isNew bool) (
 	if err != nil {
 		return nil, err
 	}
+
 	if err := d.load(charter, key); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -98,9 +100,11 @@ func Open(path string, charter bft.Charter, key ed25519.PublicKey, isNew bool) (
 	if isNew && !d.Unused() {
 		return nil, errors.Join(fmt.Errorf("%w: --new (Config.New) is only for the first start; start without it", ErrNotNew), d.Close())
 	}
+
 	if err := d.openRecord(key); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
+
 	return d, nil
 }
 
@@ -150,6 +154,7 @@ func (d *Dir) load(charter bft.Charter, key ed25519.PublicKey) error {
 	if err != nil {
 		return err
 	}
+
 	var owner ed25519.PublicKey
 	if d.First, owner, err = decodeIdentity(file); err != nil {
 		return err
@@ -157,12 +162,14 @@ func (d *Dir) load(charter bft.Charter, key ed25519.PublicKey) error {
 	if !owner.Equal(key) {
 		return fmt.Errorf("%w: it was created with key %s, not %s; check the path (a new key needs an empty directory)", ErrWrongDir, bft.FormatPublicKey(owner), bft.FormatPublicKey(key))
 	}
+
 	if err := d.readRecord(); err != nil {
 		return err
 	}
 	if err := d.findCheckpoints(); err != nil {
 		return err
 	}
+
 	if d.Unused() && d.First.Hash() != charter.Hash() {
 		return d.replaceCharter(charter, key)
 	}

@@ -63,6 +63,7 @@ func (c *chain) apply(height int64, txs [][]byte) ([]abci.ValidatorUpdate, error
 		e.fail(err) // CometBFT would keep only its text
 		return nil, err
 	}
+
 	if now := e.server.Rules(); now != rules {
 		// A build that has skipped the upgrade then disagrees with the very next block.
 		sum := sha256.Sum256(e.server.Checkpoint())
@@ -71,11 +72,13 @@ func (c *chain) apply(height int64, txs [][]byte) ([]abci.ValidatorUpdate, error
 			e.log.Info("the cluster's rules were raised; older builds can no longer take part", "rules", now, "height", height)
 		}
 	}
+
 	if amended || height%e.cfg.checkpointEvery == 0 {
 		c.checkpoint = e.server.Checkpoint()
 		sum := sha256.Sum256(c.checkpoint)
 		c.appHash = sum[:]
 	}
+
 	var updates []abci.ValidatorUpdate
 	var leaving []bft.Replica
 	if amended {
@@ -90,9 +93,11 @@ func (c *chain) apply(height int64, txs [][]byte) ([]abci.ValidatorUpdate, error
 		c.charter = next
 		e.adopt(next)
 	}
+
 	if left := c.leaving.Swap(&leaving); c.consensus != nil && (amended || (left != nil && len(*left) > 0)) {
 		c.charterChanged(amended)
 	}
+
 	return updates, nil
 }
 

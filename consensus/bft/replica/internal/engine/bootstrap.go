@@ -30,11 +30,13 @@ func (p *peer) hello() error {
 	e := p.engine
 	p.link.Send(e.buildFrame())
 	p.link.Send(mesh.Frame{Kind: kindHello, Body: e.firstCharter[:]})
+
 	for {
 		f, err := p.link.Read()
 		if err != nil {
 			return err
 		}
+
 		if f.Kind == kindBuild {
 			if err := p.noteBuild(f.Body); err != nil {
 				return err
@@ -43,6 +45,7 @@ func (p *peer) hello() error {
 		if f.Kind != kindHello || p.differs.Load() {
 			continue // a broadcast can precede the hello
 		}
+
 		if len(f.Body) != sha256.Size {
 			return errMalformed
 		}
@@ -53,6 +56,7 @@ func (p *peer) hello() error {
 			p.admitted.Store(true)
 			return nil
 		}
+
 		if e.warnings.due(p.link.Name) {
 			e.log.Warn("ignoring a replica whose version 1 of the charter differs; compare the hashes that 'clatter-bft check' prints, and any --import files",
 				"peer", p.link.Name, "hash", fmt.Sprintf("%x", e.firstCharter), "peer_hash", fmt.Sprintf("%x", theirs))

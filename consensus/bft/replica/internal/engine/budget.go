@@ -56,17 +56,20 @@ func (b *budget) choose(entries []*entry, maxBytes int) (txs types.Txs, size int
 		}
 		return taken[i]
 	}
+
 	for i, e := range entries {
 		if e.voter != "" && take(i, maxBytes) {
 			txs = append(txs, e.tx)
 		}
 	}
+
 	limit := maxBytes
 	for i, e := range entries {
 		if e.voter == "" && len(e.tx) <= smallTx && take(i, b.limit()/2) && b.round > lastLargeRound {
 			limit = b.limit()
 		}
 	}
+
 	for i := range entries {
 		if !taken[i] {
 			if !take(i, limit) {
@@ -75,11 +78,13 @@ func (b *budget) choose(entries []*entry, maxBytes int) (txs types.Txs, size int
 			limit = b.limit()
 		}
 	}
+
 	for i, e := range entries {
 		if taken[i] && e.voter == "" {
 			txs = append(txs, e.tx)
 		}
 	}
+
 	return txs, size
 }
 

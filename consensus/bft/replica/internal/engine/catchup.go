@@ -71,12 +71,14 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 			return false, err
 		}
 	}
+
 	if c == nil {
 		if f.dir.First.Version == 1 {
 			return f.bootstrap()
 		}
 		f.warnIfAllWait()
 	}
+
 	var ahead []*peer
 	pruned := 0
 	for _, p := range f.currentPeers() {
@@ -87,17 +89,20 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 			ahead = append(ahead, p)
 		}
 	}
+
 	if c == nil || pruned > f.currentCharter().Faults() {
 		if done, err := f.transfer(height); done || err != nil || c == nil {
 			return done, err
 		}
 	}
+
 	if len(ahead) == 0 {
 		if pruned == 0 {
 			clear(f.cost)
 		}
 		return false, nil
 	}
+
 	p := slices.MinFunc(ahead, f.byCost)
 	if err := f.fetch(c, p, height+1); err != nil {
 		f.penalize(p, err)
@@ -162,6 +167,7 @@ func (c *chain) feed(height int64, rawCommit, block []byte) error {
 	if round.Height != height {
 		return nil // gossip was faster
 	}
+
 	commit, err := decodeCommit(rawCommit, e.chainID, height, round.Validators)
 	if err != nil {
 		return err
@@ -173,6 +179,7 @@ func (c *chain) feed(height int64, rawCommit, block []byte) error {
 	if !parts.HasHeader(commit.BlockID.PartSetHeader) {
 		return errors.New("it is not the block that was decided")
 	}
+
 	c.signer.decided.Store(height)
 	c.withRound(func(round *cstypes.RoundState) {
 		// A replica that saw the commit without the block may have gone on to a later round.
@@ -180,6 +187,7 @@ func (c *chain) feed(height int64, rawCommit, block []byte) error {
 			round.Step, round.ProposalBlock, round.ProposalBlockParts = cstypes.RoundStepCommit, nil, types.NewPartSetFromHeader(parts.Header())
 		}
 	})
+
 	// Without this claim, a liar's earlier vote would displace its vote in the commit.
 	errs := []error{round.Votes.SetPeerMaj23(commit.Round, cmtproto.PrecommitType, fetchedID, commit.BlockID)}
 	for i, sig := range commit.Signatures {
@@ -189,9 +197,11 @@ func (c *chain) feed(height int64, rawCommit, block []byte) error {
 			errs = append(errs, err)
 		}
 	}
+
 	for i := range int(parts.Total()) {
 		errs = append(errs, c.consensus.AddProposalBlockPart(height, commit.Round, parts.GetPart(i), fetchedID))
 	}
+
 	timeout := time.After(requestTimeout)
 	for e.height.Load() < height {
 		select {
@@ -202,6 +212,7 @@ func (c *chain) feed(height int64, rawCommit, block []byte) error {
 			return errClosed
 		}
 	}
+
 	return nil
 }
 

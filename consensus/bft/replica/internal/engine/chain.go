@@ -104,6 +104,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	from, err := c.restoreNewest(state.LastBlockHeight)
 	if err != nil {
 		return false, err
@@ -116,12 +117,14 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		sum := sha256.Sum256(e.server.Checkpoint())
 		c.appHash = sum[:]
 	}
+
 	// After a state transfer, or the loss of files, the blocks do not continue the checkpoint.
 	if state.IsEmpty() || from.Height > state.LastBlockHeight || (from.Height < state.LastBlockHeight && (c.blocks.Base() == 0 || c.blocks.Base() > from.Height+1)) {
 		if state, err = c.reset(from); err != nil {
 			return false, err
 		}
 	}
+
 	for height := from.Height + 1; height <= state.LastBlockHeight; height++ {
 		if err := ctx.Err(); err != nil {
 			return false, err
@@ -135,9 +138,11 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		}
 		c.checkpoint = nil
 	}
+
 	if !bytes.Equal(c.appHash, state.AppHash) {
 		return false, fmt.Errorf("%w: replaying its blocks gives another state than before; was it written by an incompatible build?", datadir.ErrCorrupt)
 	}
+
 	e.height.Store(state.LastBlockHeight)
 	for next := state.LastBlockHeight + 1; err == nil && next <= c.blocks.Height(); next++ {
 		block := c.blocks.LoadBlock(next)
@@ -146,6 +151,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		}
 		state, err = c.executor.ApplyBlock(state, c.blocks.LoadBlockMeta(next).BlockID, block)
 	}
+
 	return true, err
 }
 
@@ -231,18 +237,21 @@ func (c *chain) start() error {
 	if err != nil {
 		return err
 	}
+
 	if err := migrateRecord(e.dir, e.chainID, e.key); err != nil {
 		return fmt.Errorf("migrate the signing record: %w", err)
 	}
 	if err := prepareWAL(e.dir, state.LastBlockHeight, e.log); err != nil {
 		return fmt.Errorf("open the write-ahead log: %w", err)
 	}
+
 	c.timeouts = consensusConfig(e.cfg.Timeout)
 	c.timeouts.SetWalFile(walPath(e.dir))
 	c.events = types.NewEventBusWithBufferCapacity(256)
 	if err := c.events.Start(); err != nil {
 		return err
 	}
+
 	logger := engineLog{log: e.log, fail: e.fail}
 	c.consensus = consensus.NewState(c.timeouts, state, c.executor, c.blocks, c, e.proofs)
 	c.signer = &signer{key: e.cfg.Key, dir: e.dir, fail: e.fail, voted: c.voted, round: &c.consensus.RoundState, ready: e.maySign}
@@ -252,12 +261,15 @@ func (c *chain) start() error {
 	c.reactor = consensus.NewReactor(c.consensus, false)
 	c.reactor.SetEventBus(c.events)
 	c.executor.SetEventBus(types.NopEventBus{})
+
 	// The switch is never started. The reactor uses it as the list of peers.
 	c.switcher = p2p.NewSwitch(config.DefaultP2PConfig(), p2p.NewMultiplexTransport(p2p.DefaultNodeInfo{}, p2p.NodeKey{}, p2p.MConnConfig(config.DefaultP2PConfig())))
 	c.switcher.AddReactor("CONSENSUS", c.reactor)
+
 	if err := e.pool.Update(0, nil, nil, nil, nil); err != nil {
 		return err
 	}
+
 	if err := deferWAL(c.consensus, walPath(e.dir)); err != nil {
 		return fmt.Errorf("open the write-ahead log: %w", err)
 	}
@@ -266,6 +278,7 @@ func (c *chain) start() error {
 		return fmt.Errorf("replay the write-ahead log: %w; check the disk and start again; if that fails too, move %s aside", err, e.dir.Path(walDir))
 	}
 	c.wal = adoptWAL(c.consensus)
+
 	var ctx context.Context
 	ctx, c.stopResumer = context.WithCancel(e.ctx)
 	c.users.Go(func() { e.fail(catch(func() error { return resumer.run(ctx) })) })

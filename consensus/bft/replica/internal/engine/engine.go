@@ -141,12 +141,14 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if e.dir, err = datadir.Open(e.cfg.Dir, e.cfg.Charter, e.key, e.cfg.New); err != nil {
 		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 	}
 	if e.server, err = server.New(server.Config{Charter: e.dir.First, Key: e.cfg.Key, Log: e.log, Report: e.report}); err != nil {
 		return err
 	}
+
 	e.charter = e.server.Charter()
 	e.pool = newPool(e.server.Check)
 	e.pool.budget.timeout = e.cfg.Timeout
@@ -157,6 +159,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if e.dir.First.Version == 1 {
 		e.firstCharter = e.dir.First.Hash()
 	}
+
 	if err := e.restoreOrigin(imported); err != nil {
 		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 	}
@@ -165,13 +168,16 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 		}
 	}
+
 	if err := datadir.CheckCharter(e.server.Charter(), e.cfg.Charter); err != nil {
 		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 	}
 	e.adopt(e.server.Charter())
+
 	if err := e.listen(); err != nil {
 		return err
 	}
+
 	e.proofs.load()
 	if e.chain == nil {
 		e.setPeers(nil)
@@ -186,6 +192,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		}
 		e.server.Serve(e.cfg.Listener, e)
 	}
+
 	e.mesh.Listen()
 	return nil
 }
@@ -198,18 +205,21 @@ func (e *Engine) configure() error {
 	if _, err := bft.FormatKey(cfg.Key); err != nil {
 		return err
 	}
+
 	if cfg.Dir == "" {
 		return errors.New("the data directory is not set; a replica must remember what it has signed")
 	}
 	if abs, err := filepath.Abs(cfg.Dir); err == nil {
 		cfg.Dir = abs // so that errors reveal a wrong working directory
 	}
+
 	if cfg.Timeout == 0 {
 		cfg.Timeout = DefaultTimeout
 	}
 	if cfg.Timeout < 10*time.Millisecond || cfg.Timeout > time.Minute {
 		return fmt.Errorf("the timeout is %v; it must be between 10ms and 1m", cfg.Timeout)
 	}
+
 	if cfg.FinalizeAfter == 0 {
 		cfg.FinalizeAfter = DefaultFinalizeAfter
 	}
@@ -217,12 +227,14 @@ func (e *Engine) configure() error {
 	if err := duration.Interval(cfg.FinalizeAfter); err != nil && cfg.FinalizeAfter != time.Nanosecond {
 		return fmt.Errorf("FinalizeAfter: %w", err)
 	}
+
 	if cfg.checkpointEvery == 0 {
 		cfg.checkpointEvery = checkpointEvery
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
+
 	cfg.Charter, cfg.Key = cfg.Charter.Clone(), slices.Clone(cfg.Key)
 	e.key, e.charter, e.chainID = cfg.Key.Public().(ed25519.PublicKey), cfg.Charter, chainID(cfg.Charter)
 	self, err := e.self()

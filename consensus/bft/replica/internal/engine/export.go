@@ -75,15 +75,18 @@ func replay(ctx context.Context, dir *datadir.Dir, state *app.App, height uint64
 	if _, err := os.Stat(dir.Path(blocksDir)); err != nil {
 		return err
 	}
+
 	db, err := openBlockDB(dir.Path(blocksDir), func(error) {}) // only a compaction writes, and the export does not need it
 	if err != nil {
 		return fmt.Errorf("open the block store: %w", err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
+
 	blocks := store.NewBlockStore(db)
 	if height == 0 {
 		height = uint64(max(blocks.Height(), 1))
 	}
+
 	var confirmed []byte
 	for state.Height() < height && ctx.Err() == nil {
 		next := state.Height() + 1
@@ -91,6 +94,7 @@ func replay(ctx context.Context, dir *datadir.Dir, state *app.App, height uint64
 		if block == nil {
 			return fmt.Errorf("block %d is not stored; the directory has blocks %d to %d", next, blocks.Base(), blocks.Height())
 		}
+
 		// Where the hash in the blocks changes, it is that of the state before the block.
 		if !bytes.Equal(block.AppHash, confirmed) {
 			if sum := sha256.Sum256(state.Checkpoint()); !bytes.Equal(block.AppHash, sum[:]) {
@@ -98,9 +102,11 @@ func replay(ctx context.Context, dir *datadir.Dir, state *app.App, height uint64
 			}
 			confirmed = block.AppHash
 		}
+
 		if out := state.Apply(block.Txs.ToSliceOfBytes(), func(s *wire.Signed) bool { return s.Verify(dir.First.Name) }); out.Rules > app.NewestRules {
 			return ErrNewerRules
 		}
 	}
+
 	return ctx.Err()
 }

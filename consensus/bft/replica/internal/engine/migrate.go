@@ -22,6 +22,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 	if r.Lock.State != datadir.LockInLog {
 		return nil
 	}
+
 	logged, err := readHeight(dir, r.Height)
 	if err != nil {
 		return err
@@ -29,6 +30,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 	if time.Unix(r.Seconds, 0).UTC().Year() > 9999 { // it could not be encoded, so it was never sent
 		r.Seconds = time.Now().Unix()
 	}
+
 	r.Lock = datadir.Lock{}
 	var newest datadir.Record
 	complete := r.Round == 0 // every precommit of an earlier round is known
@@ -38,6 +40,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 			noteVote(&r, v)
 		}
 	}
+
 	for _, v := range logged.votes {
 		if v.Verify(chainID, cmted.PubKey(key)) == nil {
 			step := voteStep(v.Type)
@@ -45,6 +48,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 			complete = complete || v.Round == r.Round || (v.Round == r.Round-1 && step == stepPrecommit)
 		}
 	}
+
 	// The last vote may not have reached the log. Its digest tells which block it was for.
 	for _, id := range append(logged.ids, types.BlockID{}) {
 		v := datadir.Vote{Round: r.Round, Step: r.Step, Seconds: r.Seconds, Nanos: r.Nanos, Block: storeID(id.ToProto())}
@@ -54,6 +58,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 			note(v)
 		}
 	}
+
 	justLocked := r.Lock.State == datadir.Locked && r.Lock.Round == r.Round
 	if !justLocked && (!complete || (r.Step >= stepPrecommit && compareRecords(newest, r) != 0)) {
 		r.Lock = datadir.Lock{State: datadir.LockUnknown, Round: r.Round}
@@ -61,6 +66,7 @@ func migrateRecord(dir *datadir.Dir, chainID string, key ed25519.PublicKey) erro
 			r.Lock.Round--
 		}
 	}
+
 	parts := types.NewPartSetFromHeader(loadID(r.Lock.Block).PartSetHeader)
 	for _, part := range logged.parts {
 		_, _ = parts.AddPart(part) // it refuses those of other blocks

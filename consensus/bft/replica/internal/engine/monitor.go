@@ -20,6 +20,7 @@ const (
 func (e *Engine) monitor() {
 	tick := time.NewTicker(statusEvery)
 	defer tick.Stop()
+
 	mixed, stalled := time.Now(), false // mixed is when a replica last lacked this build's rules
 	for {
 		select {
@@ -27,6 +28,7 @@ func (e *Engine) monitor() {
 			return
 		case <-tick.C:
 		}
+
 		s := e.Status()
 		switch {
 		case s.Stalled && (e.warnings.due("a stall") || !stalled):
@@ -36,6 +38,7 @@ func (e *Engine) monitor() {
 		}
 		stalled = s.Stalled
 		e.warnOfBuilds(&s)
+
 		if !e.allUpgraded() {
 			mixed = time.Now()
 		} else if time.Since(mixed) >= e.cfg.FinalizeAfter {

@@ -97,6 +97,7 @@ func (p *peer) run() (err error) {
 	if err := p.checkRules(); err != nil {
 		return err
 	}
+
 	if p.chain != nil {
 		p.remind()
 		if p.gossip, err = p.chain.join(p.link); err != nil {
@@ -104,14 +105,17 @@ func (p *peer) run() (err error) {
 		}
 		defer p.chain.leave(p.gossip)
 	}
+
 	for _, proof := range p.engine.proofs.list() {
 		p.link.Send(mesh.Frame{Kind: kindProof, Body: proof.Votes})
 	}
+
 	var wg sync.WaitGroup
 	wg.Go(p.report)
 	defer wg.Wait()
 	defer p.link.Close()
 	defer p.closeState()
+
 	for {
 		f, err := p.link.Read()
 		if err != nil {
@@ -130,16 +134,19 @@ func (p *peer) report() {
 	defer tick.Stop()
 	var version uint64
 	var hash [32]byte
+
 	// A peer that has just started joins a round only when it has a request.
 	if tx := e.pool.oldest(); tx != nil {
 		p.offer([][]byte{tx})
 	}
+
 	for {
 		if p.extended() {
 			p.link.Send(e.buildFrame())
 		} else if p.checkRules() != nil {
 			p.link.Close()
 		}
+
 		var height, base int64
 		if p.chain != nil {
 			height, base = e.height.Load(), p.chain.base()
@@ -149,6 +156,7 @@ func (p *peer) report() {
 			version, hash = charter.Version, charter.Hash()
 		}
 		p.link.Send(mesh.Frame{Kind: kindStatus, Body: append(numbers(height, base, int64(version)), hash[:]...)})
+
 		select {
 		case <-p.link.Done():
 			return
@@ -189,6 +197,7 @@ func (p *peer) receive(f mesh.Frame) error {
 		}
 	default: // of a newer build
 	}
+
 	return nil
 }
 

@@ -55,19 +55,23 @@ func Inquire(ctx context.Context, r bft.Replica, key ed25519.PrivateKey) (report
 	if err != nil {
 		return report, err
 	}
+
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", r.Addr)
 	if err != nil {
 		return report, err
 	}
+
 	secure := tls.Client(raw, config)
 	conn := wire.NewConn(secure, new(atomic.Int64))
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
+
 	if err := secure.Handshake(); err != nil && ctx.Err() == nil {
 		return report, err
 	}
+
 	writer.Go(conn.WriteLoop)
 	conn.Send(wire.FrameInquire, nil)
 	switch typ, payload, err := conn.Read(2 * wire.MaxCharter); {

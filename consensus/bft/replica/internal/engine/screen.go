@@ -61,6 +61,7 @@ func (p *peer) receivePart(m *cmtcons.BlockPart) error {
 		return errMalformed
 	}
 	p.gossip.Get(types.PeerStateKey).(*consensus.PeerState).SetHasProposalBlockPart(m.Height, m.Round, int(part.Index))
+
 	var lastValidators *types.ValidatorSet
 	switch round := c.consensus.GetRoundState(); m.Height {
 	case round.Height:
@@ -70,6 +71,7 @@ func (p *peer) receivePart(m *cmtcons.BlockPart) error {
 	default:
 		return nil
 	}
+
 	header := types.PartSetHeader{Total: uint32(part.Proof.Total), Hash: part.Proof.ComputeRootHash()}
 	ready, err := c.arriving.find(p.link.Name, m.Height, header).add(part, func(parts *types.PartSet) bool {
 		err := catch(func() error { return checkBlock(parts, e.chainID, m.Height, lastValidators) })
@@ -78,6 +80,7 @@ func (p *peer) receivePart(m *cmtcons.BlockPart) error {
 		}
 		return err == nil
 	})
+
 	for _, part := range ready {
 		err = errors.Join(err, c.consensus.AddProposalBlockPart(m.Height, m.Round, part, p.gossip.id))
 	}

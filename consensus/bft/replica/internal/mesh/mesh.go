@@ -110,6 +110,7 @@ func (m *Mesh) SetPeers(peers []Peer) {
 	if m.ctx.Err() != nil {
 		return
 	}
+
 	next := map[string]*slot{}
 	for _, p := range peers {
 		key := string(p.Key)
@@ -121,9 +122,11 @@ func (m *Mesh) SetPeers(peers []Peer) {
 			next[key] = old
 			continue
 		}
+
 		s := &slot{Peer: p}
 		s.ctx, s.stop = context.WithCancel(m.ctx)
 		next[key] = s
+
 		// The old slot's Serve must return before the new one's begins.
 		s.serving.Lock()
 		m.wg.Go(func() {
@@ -133,10 +136,12 @@ func (m *Mesh) SetPeers(peers []Peer) {
 			}
 			s.serving.Unlock()
 		})
+
 		if p.Addr != "" && bytes.Compare(m.self, p.Key) < 0 {
 			m.wg.Go(func() { m.redial(s) })
 		}
 	}
+
 	for key, s := range m.slots {
 		if next[key] != s {
 			s.stop()
