@@ -46,7 +46,9 @@ func (c Charter) approvalsOf(next Charter, approvals [][]byte) ([][]byte, error)
 	case next.Hash() == c.Hash():
 		return nil, &AmendmentError{fmt.Sprintf("it is the current charter: version %d is already in force", c.Version)}
 	case next.Version <= c.Version:
-		return nil, &AmendmentError{fmt.Sprintf("it has version %d, but version %d is already in force: an amendment must have version %d", next.Version, c.Version, c.Version+1)}
+		return nil, &AmendmentError{fmt.Sprintf(
+			"it has version %d, but version %d is already in force: an amendment must have version %d",
+			next.Version, c.Version, c.Version+1)}
 	case next.Version != c.Version+1:
 		return nil, &AmendmentError{fmt.Sprintf("it has version %d, but version %d follows the current charter", next.Version, c.Version+1)}
 	case changed > 1:

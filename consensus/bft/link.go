@@ -170,7 +170,9 @@ func (c *cluster) removed() error {
 	if n < c.enough() {
 		return nil
 	}
-	return &KeyError{fmt.Sprintf("%d replicas refuse the key of member %s: an amendment has removed it, or the cluster's charter never had it", n, display.Quote(c.member))}
+	return &KeyError{fmt.Sprintf(
+		"%d replicas refuse the key of member %s: an amendment has removed it, or the cluster's charter never had it",
+		n, display.Quote(c.member))}
 }
 
 // receive handles one frame. An error ends the connection.

@@ -65,7 +65,11 @@ func (c *cluster) repeatFlights(now time.Time) {
 		}
 		// If the batch was executed and its letter lost, only a later letter can show that.
 		if t.probe == nil || t.probe.over {
-			t.probe = &call{Call: wire.Call{Kind: wire.CallQuery, Body: command.Encode(&command.Query{Kind: command.QueryVersion})}, urgent: true, done: make(chan struct{})}
+			t.probe = &call{
+				Call:   wire.Call{Kind: wire.CallQuery, Body: command.Encode(&command.Query{Kind: command.QueryVersion})},
+				urgent: true,
+				done:   make(chan struct{}),
+			}
 			t.add(t.probe)
 		}
 	}

@@ -51,7 +51,9 @@ func NewLocker(c Client, name string, period time.Duration, opts ...Option) (*Lo
 		return nil, fmt.Errorf("gocron locker %s: %w: the name must be 1 to %d bytes of printable text", display.Quote(name), consensus.ErrInvalid, maxName)
 	}
 	if period < time.Microsecond && period != time.Nanosecond {
-		return nil, fmt.Errorf("gocron locker %q: %w: the period is %v, and must be positive and have a unit, as in time.Minute", name, consensus.ErrInvalid, period)
+		return nil, fmt.Errorf(
+			"gocron locker %q: %w: the period is %v, and must be positive and have a unit, as in time.Minute",
+			name, consensus.ErrInvalid, period)
 	}
 	return &Locker{client: c, prefix: name + "/", period: period, options: optionsOf(opts)}, nil
 }

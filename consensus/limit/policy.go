@@ -38,7 +38,12 @@ const (
 )
 
 func (p Policy) command() command.LimitPolicy {
-	return [...]command.LimitPolicy{DefaultPolicy: command.LimitRefuse, UseStored: command.LimitUseStored, Adopt: command.LimitAdopt, Refuse: command.LimitRefuse}[p]
+	return [...]command.LimitPolicy{
+		DefaultPolicy: command.LimitRefuse,
+		UseStored:     command.LimitUseStored,
+		Adopt:         command.LimitAdopt,
+		Refuse:        command.LimitRefuse,
+	}[p]
 }
 
 // serving returns l as Handler uses it.

@@ -65,7 +65,10 @@ func onPrimary(expression string) string {
 var optionalColumns = [][]source{
 	{{"(pg_catalog.pg_control_system()).system_identifier", "pg_control_system"}, {"0", ""}},
 	{
-		{onPrimary("('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int8"), "pg_walfile_name,pg_current_wal_lsn"},
+		{
+			onPrimary("('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int8"),
+			"pg_walfile_name,pg_current_wal_lsn",
+		},
 		// This one shows a promotion only after the next checkpoint.
 		{onPrimary("(pg_catalog.pg_control_checkpoint()).timeline_id"), "pg_control_checkpoint"},
 		{onPrimary("1"), ""},

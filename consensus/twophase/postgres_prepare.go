@@ -82,7 +82,8 @@ func (p *SQL) vote(ctx context.Context, c *connection, b *branch, query string) 
 // begin returns a connection in a new transaction, and the server's identity query. Like
 // sql.DB.BeginTx, it skips stale connections.
 func (p *SQL) begin(ctx context.Context, id ID) (*connection, string, error) {
-	statements := beforeBegin + "BEGIN; SET " + markerSetting + " = '" + markerCommitted + string(id) + "'; SET LOCAL " + markerSetting + " = '" + markerOpen + string(id) + "'"
+	statements := beforeBegin + "BEGIN; SET " + markerSetting + " = '" + markerCommitted + string(id) +
+		"'; SET LOCAL " + markerSetting + " = '" + markerOpen + string(id) + "'"
 	for stale := p.db.Stats().Idle + 1; ; stale-- {
 		c, err := checkOut(ctx, p.db, false)
 		if err != nil {

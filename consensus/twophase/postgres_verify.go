@@ -62,7 +62,8 @@ func (p *SQL) identify(ctx context.Context, id ID) (string, error) {
 	case o.xid == 0:
 		return "", ErrNotPrepared
 	case owner != "":
-		return "", fmt.Errorf("%w: only the role %s can finish the branch; reset the role before PREPARE TRANSACTION", consensus.ErrInvalid, display.Quote(owner))
+		return "", fmt.Errorf("%w: only the role %s can finish the branch; reset the role before PREPARE TRANSACTION",
+			consensus.ErrInvalid, display.Quote(owner))
 	}
 	return o.String(), nil
 }

@@ -107,7 +107,8 @@ func (c *Coordinator) noteLoss(ctx context.Context, transaction, part string, wh
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return err
 	}
-	c.logger().Error("twophase: a branch did not end as decided; repair the data", "participant", display.Name(part), "transaction", transaction, "reason", string(why))
+	c.logger().Error("twophase: a branch did not end as decided; repair the data",
+		"participant", display.Name(part), "transaction", transaction, "reason", string(why))
 	return nil
 }
 

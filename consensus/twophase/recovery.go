@@ -50,7 +50,10 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	}
 	var warned throttle.Log
 	for limit := patience; ; {
-		err := c.host.Election(Prefix+c.name).Run(callctx.WithWorkHeadroom(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, limit) })
+		err := c.host.Election(Prefix+c.name).Run(
+			callctx.WithWorkHeadroom(ctx),
+			func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, limit) },
+		)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -235,7 +238,8 @@ func (r *recoverer) verifyFinished(ctx context.Context, part string, last, next 
 		next.unverified = cmp.Or(next.unverified, last.unverified)
 		if next.unverified == "" && ctx.Err() == nil {
 			next.unverified = errorText(err)
-			r.log.Warn("twophase: recovery cannot confirm a commit and keeps its record", "participant", display.Name(part), "transaction", transaction, "err", next.unverified)
+			r.log.Warn("twophase: recovery cannot confirm a commit and keeps its record",
+				"participant", display.Name(part), "transaction", transaction, "err", next.unverified)
 		}
 	}
 }

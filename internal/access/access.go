@@ -132,7 +132,8 @@ func (c *checker) ask(who transport.Identity, a permit.Access, site string, subm
 		if p := recover(); p != nil {
 			reason, ok = "Authorize panicked", false
 			if total, due := c.panics.add(); due {
-				c.log.Error("Authorize panicked, so the request is refused", "panic", display.Text(fmt.Sprint(p)), "total", total, "stack", string(debug.Stack()))
+				c.log.Error("Authorize panicked, so the request is refused",
+					"panic", display.Text(fmt.Sprint(p)), "total", total, "stack", string(debug.Stack()))
 			}
 		}
 	}()

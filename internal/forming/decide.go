@@ -150,7 +150,10 @@ func (e *Evidence) remaining(voters []Report, silent string) Wait {
 		waits = append(waits, Wait{lease - quiet, "the leases of the lost voters to expire"})
 	}
 	if c := e.Claim; c != nil && c.Held {
-		waits = append(waits, Wait{max(ClaimSilence, c.Overrun()+max(lease, c.Lease)) - c.Silent, "the previous cluster, which left no final backup, to stay silent until its leases have expired"})
+		waits = append(waits, Wait{
+			max(ClaimSilence, c.Overrun()+max(lease, c.Lease)) - c.Silent,
+			"the previous cluster, which left no final backup, to stay silent until its leases have expired",
+		})
 	}
 	return slices.MaxFunc(waits, func(a, b Wait) int { return cmp.Compare(a.Left, b.Left) })
 }

@@ -102,7 +102,9 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 	case result == porcupine.Ok:
 		return nil
 	case steps > maxSteps:
-		return fmt.Errorf("%w: the search gave up on %d calls, %d with an unknown outcome: use fewer callers or more objects", ErrInconclusive, len(calls), len(unknown))
+		return fmt.Errorf(
+			"%w: the search gave up on %d calls, %d with an unknown outcome: use fewer callers or more objects",
+			ErrInconclusive, len(calls), len(unknown))
 	}
 	return explain(calls, info)
 }
@@ -128,5 +130,7 @@ func explain[C, R any](calls []*record[C, R], info porcupine.LinearizationInfo) 
 			near = append(near, r)
 		}
 	}
-	return fmt.Errorf("%w: no order of the calls explains the one that began at %d; those around it, as start .. end, input and result:\n%s", ErrNotLinearizable, bad.begin, told(near))
+	return fmt.Errorf(
+		"%w: no order of the calls explains the one that began at %d; those around it, as start .. end, input and result:\n%s",
+		ErrNotLinearizable, bad.begin, told(near))
 }

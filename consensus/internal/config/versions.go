@@ -87,7 +87,11 @@ func Blockers(to int, members []Peer, seats []command.Seat, holds bool) []outcom
 		case level < to:
 			all = append(all, TooOld(p.Name, level))
 		case holds && p.FinalizeAfter < 0:
-			all = append(all, outcome.Blocker{Node: p.Name, BuildLevel: level, Reason: "holds the version because its FinalizeAfter is manual (call Admin.Finalize)"})
+			all = append(all, outcome.Blocker{
+				Node:       p.Name,
+				BuildLevel: level,
+				Reason:     "holds the version because its FinalizeAfter is manual (call Admin.Finalize)",
+			})
 		}
 	}
 	for _, s := range seats {

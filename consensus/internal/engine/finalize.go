@@ -17,7 +17,11 @@ import (
 )
 
 // askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
-func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
+func (e *Engine) askLeaderAboutVersion(
+	ctx context.Context,
+	method string,
+	local func(context.Context, transport.Peer, []byte) ([]byte, error),
+) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, lag.Of(e).Stretch(config.VersionGrace(e.cfg.Pace)))
 	defer cancel()
 	req := e.seatRequest(uint64(e.versions.Level))
@@ -92,7 +96,10 @@ func (e *Engine) Finalize(ctx context.Context) error {
 
 	switch {
 	case proposed:
-		return outcome.NewUnknownError(fmt.Errorf("finalize: %w", outcome.ContextError(ctx)), func(ctx context.Context) (any, error) { return nil, e.Finalize(ctx) })
+		return outcome.NewUnknownError(
+			fmt.Errorf("finalize: %w", outcome.ContextError(ctx)),
+			func(ctx context.Context) (any, error) { return nil, e.Finalize(ctx) },
+		)
 	case errors.Is(context.Cause(ctx), outcome.ErrClosed):
 		return fmt.Errorf("finalize: %w", outcome.ErrClosed)
 	case refusal != nil:

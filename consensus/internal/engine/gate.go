@@ -53,7 +53,10 @@ func (g *PeerGate) Check(ctx context.Context, p transport.Peer) error {
 		g.remember(p, ours)
 	}
 	if !ours {
-		return &transport.RemoteError{Code: transport.Invalid, Message: fmt.Sprintf("%s and %s belong to different clusters of the same name and secret", self, p.Name)}
+		return &transport.RemoteError{
+			Code:    transport.Invalid,
+			Message: fmt.Sprintf("%s and %s belong to different clusters of the same name and secret", self, p.Name),
+		}
 	}
 	return nil
 }

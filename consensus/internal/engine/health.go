@@ -127,7 +127,15 @@ func (e *Engine) answerHealth(_ context.Context, from transport.Peer, req []byte
 	e.delays.record(from.Name, slices.Contains(s.Voters, from.Name), time.Duration(delay))
 	late := e.firstHandDelay()
 	late.Voter = cmp.Or(late.Voter, e.cfg.Name)
-	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys, late: late, seedReason: e.seedReason()}), nil
+	return appendQuorumReport(nil, &quorumReport{
+		term:       s.Term,
+		leader:     s.Leader,
+		tolerates:  s.Tolerates,
+		voters:     s.Voters,
+		standbys:   s.Standbys,
+		late:       late,
+		seedReason: e.seedReason(),
+	}), nil
 }
 
 // appendQuorumReport writes term | tolerates | leader | voters | standbys | a late voter's delay | its name | seed reason,

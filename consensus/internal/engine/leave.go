@@ -226,7 +226,12 @@ func (e *Engine) askFirstRelease(ctx context.Context) (voters.Verdict, error) {
 }
 
 // askLeaderAboutSeat sends one request to the leader, or has local answer it if this node leads.
-func (e *Engine) askLeaderAboutSeat(ctx context.Context, method string, req []byte, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
+func (e *Engine) askLeaderAboutSeat(
+	ctx context.Context,
+	method string,
+	req []byte,
+	local func(context.Context, transport.Peer, []byte) ([]byte, error),
+) ([]byte, error) {
 	ctx, cancel := e.requestContext(ctx)
 	defer cancel()
 	if _, leader, _ := e.hint.Read(); leader != "" && leader != e.cfg.Name {

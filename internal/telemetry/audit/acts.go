@@ -43,7 +43,8 @@ func (a Act) Record(name string) Record {
 	switch a {
 	case Backup, Finalize, TransferRaft, Promote, Demote, Remove, Decommission,
 		PutKey, DeleteKey, DeletePrefix, ChangeCounter, RefundTokens, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga,
-		DrainService, UndrainService, SignalSaga, SkipSagaStep, ForceSagaUndo, MoveShard, PinShard, UnpinShard, DrainShards, UndrainShards, ResizeShards, DeleteShards:
+		DrainService, UndrainService, SignalSaga, SkipSagaStep, ForceSagaUndo,
+		MoveShard, PinShard, UnpinShard, DrainShards, UndrainShards, ResizeShards, DeleteShards:
 	default:
 		a = "other"
 	}

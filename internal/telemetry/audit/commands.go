@@ -89,9 +89,21 @@ var describers = [256]func(body []byte) Record{
 }
 
 var (
-	deletions   = map[command.RecordKind]string{command.RecordCounter: "delete counter", command.RecordLimiter: "delete limiter", command.RecordFence: "delete fence"}
-	sweeps      = map[command.SweepAction]string{command.SweepRedrive: "redrive tasks", command.SweepCancel: "cancel tasks", command.SweepRunNow: "run tasks now"}
-	cronActions = map[command.CronAction]string{command.CronPause: "pause schedule", command.CronResume: "resume schedule", command.CronRun: "run schedule now"}
+	deletions = map[command.RecordKind]string{
+		command.RecordCounter: "delete counter",
+		command.RecordLimiter: "delete limiter",
+		command.RecordFence:   "delete fence",
+	}
+	sweeps = map[command.SweepAction]string{
+		command.SweepRedrive: "redrive tasks",
+		command.SweepCancel:  "cancel tasks",
+		command.SweepRunNow:  "run tasks now",
+	}
+	cronActions = map[command.CronAction]string{
+		command.CronPause:  "pause schedule",
+		command.CronResume: "resume schedule",
+		command.CronRun:    "run schedule now",
+	}
 )
 
 func decoding[M any, P interface {

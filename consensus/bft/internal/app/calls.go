@@ -139,7 +139,12 @@ func (a *App) certify(c *caller, body []byte) wire.Answer {
 		return wire.Answer{Result: command.Result{Code: command.StaleToken}}
 	}
 	c.work += heavyWork
-	c.mail.Grants = append(c.mail.Grants, wire.Grant{Name: g.Name, Election: g.Space == command.SpaceElection, Token: uint64(g.Token), Holder: wire.KeyOf(c.Key)})
+	c.mail.Grants = append(c.mail.Grants, wire.Grant{
+		Name:     g.Name,
+		Election: g.Space == command.SpaceElection,
+		Token:    uint64(g.Token),
+		Holder:   wire.KeyOf(c.Key),
+	})
 	return wire.Answer{}
 }
 

@@ -36,7 +36,8 @@ func (s *Server) Upgrade(rules uint64, consents [][]byte) []byte {
 	m, counted := wire.Upgrade{Rules: rules}, map[wire.Key]bool{}
 	for _, raw := range consents {
 		c, err := wire.Open(raw)
-		if err == nil && c.Kind == wire.KindConsent && bytes.Equal(c.Body, wire.Number(rules)) && s.app.IsReplica(c.Signer) && !counted[c.Signer] && s.verify(&c) {
+		if err == nil && c.Kind == wire.KindConsent && bytes.Equal(c.Body, wire.Number(rules)) &&
+			s.app.IsReplica(c.Signer) && !counted[c.Signer] && s.verify(&c) {
 			counted[c.Signer], m.Consents = true, append(m.Consents, c.Signature)
 		}
 	}

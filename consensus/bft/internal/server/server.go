@@ -74,7 +74,15 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cluster: cfg.Charter.Name, key: slices.Clone(cfg.Key), log: cfg.Log, report: cfg.Report, applied: wait.NewSignal(), app: state, stepBegan: time.Now()}
+	s := &Server{
+		cluster:   cfg.Charter.Name,
+		key:       slices.Clone(cfg.Key),
+		log:       cfg.Log,
+		report:    cfg.Report,
+		applied:   wait.NewSignal(),
+		app:       state,
+		stepBegan: time.Now(),
+	}
 	if s.log == nil {
 		s.log = slog.Default()
 	}
@@ -121,7 +129,9 @@ func (s *Server) Apply(height uint64, txs [][]byte) (amended bool, err error) {
 	s.noteTime(s.app.Step()-step, rules)
 	s.mu.Unlock()
 	if out.Rules > NewestRules {
-		return false, fmt.Errorf("%w: block %d raises them to %d, and this build has %d; start a newer build on the same directory", ErrNewerRules, height, out.Rules, NewestRules)
+		return false, fmt.Errorf(
+			"%w: block %d raises them to %d, and this build has %d; start a newer build on the same directory",
+			ErrNewerRules, height, out.Rules, NewestRules)
 	}
 	s.pending.ordered(txs)
 	s.applied.Notify()

@@ -287,7 +287,9 @@ func (t *Table) Check(clock uint64) error {
 	var buckets, leases uint64
 	for _, name := range table.SortedKeys(t.byName) {
 		l := t.byName[name]
-		if !l.now.Valid() || slices.ContainsFunc(l.was, func(old command.Limit) bool { return !old.Valid() || old == l.now }) || len(l.was) > maxWas || len(l.declared) > maxWas+1 {
+		if !l.now.Valid() ||
+			slices.ContainsFunc(l.was, func(old command.Limit) bool { return !old.Valid() || old == l.now }) ||
+			len(l.was) > maxWas || len(l.declared) > maxWas+1 {
 			return fmt.Errorf("limits: %q has none that can be", name)
 		}
 		for i, f := range l.former {

@@ -82,7 +82,11 @@ func printChanges(cmd *cobra.Command, sign string, a, b bft.Charter) {
 }
 
 func amendCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "amend NEXT-CHARTER APPROVAL...", Short: "Apply an approved amendment to the running cluster", Args: operands("NEXT-CHARTER", "APPROVAL...")}
+	cmd := &cobra.Command{
+		Use:   "amend NEXT-CHARTER APPROVAL...",
+		Short: "Apply an approved amendment to the running cluster",
+		Args:  operands("NEXT-CHARTER", "APPROVAL..."),
+	}
 	charterFile := requiredFlag(cmd, "charter", "the current charter `file`")
 	keyFile := requiredFlag(cmd, "key", "the private key `file` of any member")
 	timeout := cmd.Flags().Duration("timeout", 30*time.Second, "how long to wait for the cluster")

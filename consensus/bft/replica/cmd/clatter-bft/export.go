@@ -56,6 +56,7 @@ func checkExport(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	printf(cmd, "export of cluster %s, written %s\nheight: %d\nstate: %x\n", display.Name(info.Charter.Name), info.Time.Format(time.RFC3339), info.Height, info.State)
+	printf(cmd, "export of cluster %s, written %s\nheight: %d\nstate: %x\n",
+		display.Name(info.Charter.Name), info.Time.Format(time.RFC3339), info.Height, info.State)
 	return nil
 }

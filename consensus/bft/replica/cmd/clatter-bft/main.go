@@ -52,7 +52,10 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		SilenceErrors: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(demoCommand(), initCommand(), keygenCommand(), pubkeyCommand(), checkCommand(), runCommand(), statusCommand(), exportCommand(), approveCommand(), amendCommand())
+	root.AddCommand(
+		demoCommand(), initCommand(), keygenCommand(), pubkeyCommand(), checkCommand(),
+		runCommand(), statusCommand(), exportCommand(), approveCommand(), amendCommand(),
+	)
 	root.SetArgs(append([]string{}, args...))
 	root.SetOut(stdout)
 	root.SetErr(stderr)

@@ -38,7 +38,12 @@ func runCommand() *cobra.Command {
 		if *verbose {
 			level = slog.LevelDebug
 		}
-		cfg := replica.Config{Dir: *dir, New: *isNew, Timeout: *timeout, Logger: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))}
+		cfg := replica.Config{
+			Dir:     *dir,
+			New:     *isNew,
+			Timeout: *timeout,
+			Logger:  slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level})),
+		}
 
 		if cfg.Charter, err = bft.ReadCharter(*charterFile); err != nil {
 			return err

@@ -129,5 +129,6 @@ func (a *answer) columns() string {
 	if len(a.Liars) > 0 {
 		state += "; double votes by " + strings.Join(a.Liars, ", ")
 	}
-	return fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%d of %d\t%s", a.Height, age, a.Round, a.Pending, len(a.Peers), a.charter.Version, a.Rules, a.BuildRules, display.Text(state))
+	return fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%d of %d\t%s",
+		a.Height, age, a.Round, a.Pending, len(a.Peers), a.charter.Version, a.Rules, a.BuildRules, display.Text(state))
 }

@@ -141,7 +141,8 @@ func (d *Dir) checkOwnership() error {
 		}
 	}
 	if foreign != "" {
-		return fmt.Errorf("%w: it contains %s but no %s file; check the path (a new replica needs an empty directory)", ErrWrongDir, display.Quote(foreign), identityFile)
+		return fmt.Errorf("%w: it contains %s but no %s file; check the path (a new replica needs an empty directory)",
+			ErrWrongDir, display.Quote(foreign), identityFile)
 	}
 	return nil
 }
@@ -160,7 +161,8 @@ func (d *Dir) load(charter bft.Charter, key ed25519.PublicKey) error {
 		return err
 	}
 	if !owner.Equal(key) {
-		return fmt.Errorf("%w: it was created with key %s, not %s; check the path (a new key needs an empty directory)", ErrWrongDir, bft.FormatPublicKey(owner), bft.FormatPublicKey(key))
+		return fmt.Errorf("%w: it was created with key %s, not %s; check the path (a new key needs an empty directory)",
+			ErrWrongDir, bft.FormatPublicKey(owner), bft.FormatPublicKey(key))
 	}
 
 	if err := d.readRecord(); err != nil {
@@ -194,7 +196,8 @@ func (d *Dir) replaceCharter(charter bft.Charter, key ed25519.PublicKey) error {
 // CheckCharter refuses a charter that has the version of a stored one but other contents.
 func CheckCharter(stored, given bft.Charter) error {
 	if stored.Version == given.Version && stored.Hash() != given.Hash() {
-		return fmt.Errorf("%w: the replica has run with a different version %d of the charter; restore the charter file, and make changes by an amendment", ErrWrongDir, stored.Version)
+		return fmt.Errorf("%w: the replica has run with a different version %d of the charter; restore the charter file, and make changes by an amendment",
+			ErrWrongDir, stored.Version)
 	}
 	return nil
 }

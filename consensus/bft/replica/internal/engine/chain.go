@@ -119,7 +119,8 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 	}
 
 	// After a state transfer, or the loss of files, the blocks do not continue the checkpoint.
-	if state.IsEmpty() || from.Height > state.LastBlockHeight || (from.Height < state.LastBlockHeight && (c.blocks.Base() == 0 || c.blocks.Base() > from.Height+1)) {
+	if state.IsEmpty() || from.Height > state.LastBlockHeight ||
+		(from.Height < state.LastBlockHeight && (c.blocks.Base() == 0 || c.blocks.Base() > from.Height+1)) {
 		if state, err = c.reset(from); err != nil {
 			return false, err
 		}
@@ -156,7 +157,8 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 }
 
 func missingBlock(height int64) error {
-	return fmt.Errorf("%w: block %d is missing; check the disk; if another replica has its blocks, move %s aside, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
+	return fmt.Errorf("%w: block %d is missing; check the disk; if another replica has its blocks, move %s aside, and the replica fetches it again",
+		datadir.ErrCorrupt, height, blocksDir)
 }
 
 // restoreNewest returns the zero checkpoint if none is usable.
@@ -263,7 +265,10 @@ func (c *chain) start() error {
 	c.executor.SetEventBus(types.NopEventBus{})
 
 	// The switch is never started. The reactor uses it as the list of peers.
-	c.switcher = p2p.NewSwitch(config.DefaultP2PConfig(), p2p.NewMultiplexTransport(p2p.DefaultNodeInfo{}, p2p.NodeKey{}, p2p.MConnConfig(config.DefaultP2PConfig())))
+	c.switcher = p2p.NewSwitch(
+		config.DefaultP2PConfig(),
+		p2p.NewMultiplexTransport(p2p.DefaultNodeInfo{}, p2p.NodeKey{}, p2p.MConnConfig(config.DefaultP2PConfig())),
+	)
 	c.switcher.AddReactor("CONSENSUS", c.reactor)
 
 	if err := e.pool.Update(0, nil, nil, nil, nil); err != nil {

@@ -98,7 +98,9 @@ func replay(ctx context.Context, dir *datadir.Dir, state *app.App, height uint64
 		// Where the hash in the blocks changes, it is that of the state before the block.
 		if !bytes.Equal(block.AppHash, confirmed) {
 			if sum := sha256.Sum256(state.Checkpoint()); !bytes.Equal(block.AppHash, sum[:]) {
-				return fmt.Errorf("%w: the state before block %d is not the one that the cluster agreed on; export from another replica", datadir.ErrCorrupt, next)
+				return fmt.Errorf(
+					"%w: the state before block %d is not the one that the cluster agreed on; export from another replica",
+					datadir.ErrCorrupt, next)
 			}
 			confirmed = block.AppHash
 		}

@@ -59,7 +59,13 @@ func storeVote(v *cmtproto.Vote) datadir.Vote {
 
 // loadVote returns the fields that a signature covers.
 func loadVote(height int64, v datadir.Vote) *types.Vote {
-	vote := &types.Vote{Type: cmtproto.PrevoteType, Height: height, Round: v.Round, BlockID: loadID(v.Block), Timestamp: time.Unix(v.Seconds, int64(v.Nanos)).UTC()}
+	vote := &types.Vote{
+		Type:      cmtproto.PrevoteType,
+		Height:    height,
+		Round:     v.Round,
+		BlockID:   loadID(v.Block),
+		Timestamp: time.Unix(v.Seconds, int64(v.Nanos)).UTC(),
+	}
 	if v.Step == stepPrecommit {
 		vote.Type = cmtproto.PrecommitType
 	}

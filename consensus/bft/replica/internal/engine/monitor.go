@@ -32,7 +32,9 @@ func (e *Engine) monitor() {
 		s := e.Status()
 		switch {
 		case s.Stalled && (e.warnings.due("a stall") || !stalled):
-			e.log.Warn("the cluster is stalled", "cause", s.Problem, "height", s.Height, "round", s.Round, "pending", s.Pending, "peers", strings.Join(s.Peers, ","))
+			e.log.Warn("the cluster is stalled",
+				"cause", s.Problem, "height", s.Height, "round", s.Round,
+				"pending", s.Pending, "peers", strings.Join(s.Peers, ","))
 		case stalled && !s.Stalled:
 			e.log.Info("the cluster decides blocks again", "height", s.Height)
 		}
@@ -52,11 +54,14 @@ func (e *Engine) monitor() {
 
 func (e *Engine) warnOfBuilds(s *Status) {
 	if len(s.Diverged) > 0 && e.warnings.due("another state") {
-		e.log.Error("replicas have reached a different state at the same checkpoint; compare their builds with 'clatter-bft status'", "peers", strings.Join(s.Diverged, ","), "checkpoint", s.Checkpoint)
+		e.log.Error(
+			"replicas have reached a different state at the same checkpoint; compare their builds with 'clatter-bft status'",
+			"peers", strings.Join(s.Diverged, ","), "checkpoint", s.Checkpoint)
 	}
 	for _, p := range e.currentPeers() {
 		if theirs := p.newestRules(); theirs != server.NewestRules && e.warnings.due("rules "+p.link.Name) {
-			e.log.Warn("a replica runs a build with different rules; upgrade the older one", "peer", p.link.Name, "peer_rules", theirs, "build_rules", server.NewestRules, "rules", s.Rules)
+			e.log.Warn("a replica runs a build with different rules; upgrade the older one",
+				"peer", p.link.Name, "peer_rules", theirs, "build_rules", server.NewestRules, "rules", s.Rules)
 		}
 	}
 }
@@ -76,7 +81,8 @@ func (e *Engine) assess(s *Status) {
 	case e.ctx.Err() != nil:
 		s.Problem = errClosed.Error()
 	case len(s.Peers)+1 < s.Charter.Quorum():
-		s.Problem = fmt.Sprintf("only %d of %d replicas are connected, and %d must be; check the others and the network", len(s.Peers)+1, len(s.Charter.Replicas), s.Charter.Quorum())
+		s.Problem = fmt.Sprintf("only %d of %d replicas are connected, and %d must be; check the others and the network",
+			len(s.Peers)+1, len(s.Charter.Replicas), s.Charter.Quorum())
 	case len(s.Diverged) > s.Charter.Faults():
 		s.Problem = "the state differs from that of " + strings.Join(s.Diverged, ", ") + "; compare the builds"
 	case e.currentChain() == nil:

@@ -32,7 +32,16 @@ type Report struct {
 
 func (e *Engine) report() []byte {
 	s := e.Status()
-	r := Report{Problem: s.Problem, Height: s.Height, Round: s.Round, Pending: s.Pending, Rules: s.Rules, BuildRules: s.BuildRules, Peers: s.Peers, Diverged: s.Diverged}
+	r := Report{
+		Problem:    s.Problem,
+		Height:     s.Height,
+		Round:      s.Round,
+		Pending:    s.Pending,
+		Rules:      s.Rules,
+		BuildRules: s.BuildRules,
+		Peers:      s.Peers,
+		Diverged:   s.Diverged,
+	}
 	if !s.LastBlock.IsZero() {
 		r.BlockAge = time.Since(s.LastBlock)
 	}

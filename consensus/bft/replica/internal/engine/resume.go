@@ -166,7 +166,12 @@ func (r *resumer) advance(round *cstypes.RoundState, goal int32) {
 		r.expire(roundTimeout{Height: round.Height, Round: round.Round, Step: cstypes.RoundStepPrecommitWait})
 	}
 	if round.Step == cstypes.RoundStepPrevote && round.Votes.Prevotes(round.Round).HasTwoThirdsAny() {
-		r.ticker.ScheduleTimeout(roundTimeout{Duration: r.timeouts.Prevote(round.Round), Height: round.Height, Round: round.Round, Step: cstypes.RoundStepPrevoteWait})
+		r.ticker.ScheduleTimeout(roundTimeout{
+			Duration: r.timeouts.Prevote(round.Round),
+			Height:   round.Height,
+			Round:    round.Round,
+			Step:     cstypes.RoundStepPrevoteWait,
+		})
 	}
 }
 

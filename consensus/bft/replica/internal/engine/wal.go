@@ -34,7 +34,8 @@ func walPath(dir *datadir.Dir) string { return filepath.Join(dir.Path(walDir), "
 func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 	signed := dir.Record()
 	if signed.Height > height && signed.Lock.State == datadir.LockUnknown {
-		log.Warn("the write-ahead log of an older build is incomplete; the replica casts no prevote at this height until the others agree in a round", "height", signed.Height)
+		log.Warn("the write-ahead log of an older build is incomplete; the replica casts no prevote at this height until the others agree in a round",
+			"height", signed.Height)
 	}
 	if signed.Height <= height+1 {
 		if found, err := findMark(dir, height, log); err != nil || found {
@@ -75,7 +76,8 @@ func findMark(dir *datadir.Dir, height int64, log *slog.Logger) (found bool, err
 
 		intact := scanWAL(file, func(m consensus.WALMessage) { found = found || endsHeight(m, height) })
 		if intact < len(file) {
-			log.Warn("cutting the write-ahead log at a damaged record; unless the replica crashed, check the disk", "file", path, "lost_bytes", len(file)-intact)
+			log.Warn("cutting the write-ahead log at a damaged record; unless the replica crashed, check the disk",
+				"file", path, "lost_bytes", len(file)-intact)
 			if err := os.Truncate(path, int64(intact)); err != nil {
 				return false, err
 			}
