@@ -52,7 +52,8 @@ func (c Charter) Verify(certificate []byte) (Grant, error) {
 	}
 	if len(signers) <= c.Faults() {
 		return Grant{}, &CertificateError{fmt.Sprintf("%d replicas of charter version %d have signed it, and %d must: "+
-			"if an amendment has changed the replicas, the holder must call Certify again, and the verifier needs the current charter",
+			"if an amendment has changed the replicas, the holder must call Certify again, "+
+			"and the verifier needs the current charter",
 			len(signers), c.Version, c.Faults()+1)}
 	}
 

@@ -196,7 +196,8 @@ func (o owners) addReplica(r Replica) *CharterError {
 			return charterError("%s: address %s is not of the form host:port", party, display.Quote(addr))
 		}
 		if net.ParseIP(host).IsUnspecified() {
-			return charterError("%s: address %s cannot be dialed: give the address at which others reach the replica (--listen and --peer-listen set where it listens)",
+			return charterError("%s: address %s cannot be dialed: "+
+				"give the address at which others reach the replica (--listen and --peer-listen set where it listens)",
 				party, display.Quote(addr))
 		}
 		if err := o.claim(party, "address", fmt.Sprint(strings.ToLower(host), " ", n)); err != nil {

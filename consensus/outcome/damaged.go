@@ -22,7 +22,8 @@ func (e *DamagedError) Error() string {
 	if cause := e.Unwrap(); cause != nil {
 		return cause.Error()
 	}
-	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; keep the directory, check its disk and mount, and run 'clatter doctor' before you replace this node",
+	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; "+
+		"keep the directory, check its disk and mount, and run 'clatter doctor' before you replace this node",
 		e.File, e.Offset, e.Reason)
 }
 

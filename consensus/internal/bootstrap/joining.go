@@ -161,7 +161,9 @@ func (f *Bootstrapper) warnOfSilence(r *founding.Rules) {
 	}
 	inMemory := slices.ContainsFunc(ids, func(id founding.Identity) bool { return !id.Durable })
 	if start, _ := r.Decide(ids); start.Silent != "" && inMemory && r.Lease > 0 {
-		f.cfg.Logger.Warn("consensus: a new cluster was bootstrapped although not every seed has answered; if nodes run there, two clusters exist until they meet: check the network, and remove unused addresses from Join",
+		f.cfg.Logger.Warn("consensus: a new cluster was bootstrapped although not every seed has answered; "+
+			"if nodes run there, two clusters exist until they meet: "+
+			"check the network, and remove unused addresses from Join",
 			"node", f.cfg.Name, "silent", start.Silent, "waited", r.Unchanged.Round(time.Second))
 	}
 }

@@ -33,6 +33,7 @@ func (e *Engine) leftBehind() error {
 		return nil
 	}
 	return fmt.Errorf("this node has no leader, and keeps a state that the cluster of %s may lack; if its own voters cannot return, "+
-		"run 'clatter backup save --stale FILE' with this node's address, restore that file into the other cluster if you want it, and restart this node",
+		"run 'clatter backup save --stale FILE' with this node's address, "+
+		"restore that file into the other cluster if you want it, and restart this node",
 		display.Name(c.other))
 }

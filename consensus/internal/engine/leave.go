@@ -344,7 +344,8 @@ func (e *Engine) notDecommissioned(verdict voters.Verdict) error {
 	case sole:
 		reason = "it is the last voter and no member can replace it (start it again with its directory, add a node that can vote, and repeat the call)"
 	case verdict == voters.KeptQuorum:
-		reason = "it is still a voter, because there is no quorum or the leader runs an older build (keep its directory, start it and the other voters on this build, and repeat the call)"
+		reason = "it is still a voter, because there is no quorum or the leader runs an older build " +
+			"(keep its directory, start it and the other voters on this build, and repeat the call)"
 	}
 	return &outcome.SeatError{Order: "decommission", Node: e.cfg.Name, Reason: reason}
 }

@@ -128,7 +128,8 @@ func (e *Engine) decide(ctx context.Context, a *revivalAttempt, probe bool) (d d
 		a.certain = time.Time{}
 	case a.certain.IsZero():
 		a.certain = time.Now()
-		e.cfg.Logger.Warn("consensus: a majority of the voters has ended without data directories; this node will continue the cluster once all leases have expired",
+		e.cfg.Logger.Warn("consensus: a majority of the voters has ended without data directories; "+
+			"this node will continue the cluster once all leases have expired",
 			"node", e.cfg.Name, "wait", e.longestLease())
 	}
 

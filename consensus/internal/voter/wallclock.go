@@ -23,7 +23,8 @@ func (w *wallMonitor) observe(log *slog.Logger, out *command.Outcome, own, caugh
 	case own && jump < 0:
 		text, by = "consensus: the leader's wall clock went back, or is behind that of the previous leader; check time synchronization", -jump
 	case own && jump > 0:
-		text, by = "consensus: the leader's wall clock jumped forward, or its process was suspended; task delays, deadlines and retention advanced as much", jump
+		text, by = "consensus: the leader's wall clock jumped forward, or its process was suspended; "+
+			"task delays, deadlines and retention advanced as much", jump
 	case !own && caughtUp && ahead > command.WallTolerance:
 		text, by = "consensus: the leader's wall clock is ahead of this node's; check time synchronization", ahead
 	}

@@ -91,7 +91,8 @@ func decode(checkpoint []byte) (*App, error) {
 	a.rules = r.Uint()
 	if v := r.Uint(); a.rules < FirstRules || a.rules > NewestRules || v != MachineVersion {
 		return nil, fmt.Errorf(
-			"it has rules %d and state machine version %d, but this build has rules up to %d and version %d: run the build that the other replicas run",
+			"it has rules %d and state machine version %d, but this build has rules up to %d and version %d: "+
+				"run the build that the other replicas run",
 			a.rules, v, NewestRules, MachineVersion)
 	}
 	a.height, a.step = r.Uint(), r.Uint()

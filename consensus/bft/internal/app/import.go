@@ -16,7 +16,8 @@ func Import(c bft.Charter, old *App, floor uint64) (*App, error) {
 	switch {
 	case c.Name == old.charter.Name:
 		return nil, fmt.Errorf(
-			"the charter has the old cluster's name, %s, so the old signatures would be valid again; choose a name that was never used",
+			"the charter has the old cluster's name, %s, so the old signatures would be valid again; "+
+				"choose a name that was never used",
 			c.Name)
 	case c.Version != 1:
 		return nil, errors.New("a new cluster must begin with version 1 of its charter")

@@ -156,7 +156,8 @@ func (t *Table) checkCycles(q *queue, tasks []command.TaskSpec, duplicate func(i
 
 		if w := finder.waitersOf(t, s.Group); w != nil && t.holdsUp(w, l, after) {
 			why := fmt.Sprintf(
-				"by its OrderKey or After, the task would wait for one that waits for its group d%x, so neither could run; submit it outside the group, or without that option",
+				"by its OrderKey or After, the task would wait for one that waits for its group d%x, so neither could run; "+
+					"submit it outside the group, or without that option",
 				uint64(s.Group))
 			return command.Result{Code: command.Conflict, N: uint64(s.Group), Body: []byte(why)}
 		}

@@ -196,7 +196,8 @@ func (d *Dir) replaceCharter(charter bft.Charter, key ed25519.PublicKey) error {
 // CheckCharter refuses a charter that has the version of a stored one but other contents.
 func CheckCharter(stored, given bft.Charter) error {
 	if stored.Version == given.Version && stored.Hash() != given.Hash() {
-		return fmt.Errorf("%w: the replica has run with a different version %d of the charter; restore the charter file, and make changes by an amendment",
+		return fmt.Errorf("%w: the replica has run with a different version %d of the charter; "+
+			"restore the charter file, and make changes by an amendment",
 			ErrWrongDir, stored.Version)
 	}
 	return nil

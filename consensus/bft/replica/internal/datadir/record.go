@@ -138,7 +138,8 @@ func (d *Dir) openRecord(key ed25519.PublicKey) error {
 	return err
 }
 
-var errOutdated = fmt.Errorf("%w: another replica holds a later vote by this key, so the directory is the wrong one, was emptied or was restored from a copy, or the key is in use elsewhere; %s",
+var errOutdated = fmt.Errorf("%w: another replica holds a later vote by this key, "+
+	"so the directory is the wrong one, was emptied or was restored from a copy, or the key is in use elsewhere; %s",
 	ErrSigningRecord, replaceAdvice)
 
 // Record returns the signing record.

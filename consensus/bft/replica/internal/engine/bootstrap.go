@@ -82,7 +82,9 @@ func (e *Engine) checkFirstCharter() error {
 	if len(names) <= e.currentCharter().Faults() {
 		return nil
 	}
-	return fmt.Errorf("%w: version 1 has hash %x here, and another at %s; compare the hashes that 'clatter-bft check' prints, and start again with the agreed file, and with the same --import file if the others have one",
+	return fmt.Errorf("%w: version 1 has hash %x here, and another at %s; "+
+		"compare the hashes that 'clatter-bft check' prints, "+
+		"and start again with the agreed file, and with the same --import file if the others have one",
 		ErrCharterDiffers, e.firstCharter, strings.Join(names, ", "))
 }
 
@@ -93,7 +95,8 @@ func (f *follower) bootstrap() (started bool, err error) {
 	names, needed := f.peerNames(func(p *peer) bool { return p.greeted.Load() && p.agrees.Load() }), f.dir.First.Quorum()-1
 	if len(names) < needed {
 		if time.Since(f.began) > warnAfter {
-			f.warn("too few replicas have confirmed the charter; start them with the same file, or if it has been amended, start this one with the current version",
+			f.warn("too few replicas have confirmed the charter; "+
+				"start them with the same file, or if it has been amended, start this one with the current version",
 				"confirmed", strings.Join(names, ","), "needed", needed)
 		}
 		return false, nil
@@ -116,7 +119,8 @@ func (f *follower) warnIfAllWait() {
 	charter := f.currentCharter()
 	waiting := f.peerNames(func(p *peer) bool { return p.greeted.Load() && p.base.Load() == 0 })
 	if len(waiting) >= charter.Quorum()-1 && len(waiting) == len(f.currentPeers()) {
-		f.warn("all connected replicas are waiting for a checkpoint too; a new cluster must begin with version 1 of the charter, so correct its version line and restart",
+		f.warn("all connected replicas are waiting for a checkpoint too; "+
+			"a new cluster must begin with version 1 of the charter, so correct its version line and restart",
 			"charter_version", charter.Version, "peers", strings.Join(waiting, ","))
 	}
 }

@@ -157,7 +157,8 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 }
 
 func missingBlock(height int64) error {
-	return fmt.Errorf("%w: block %d is missing; check the disk; if another replica has its blocks, move %s aside, and the replica fetches it again",
+	return fmt.Errorf("%w: block %d is missing; check the disk; "+
+		"if another replica has its blocks, move %s aside, and the replica fetches it again",
 		datadir.ErrCorrupt, height, blocksDir)
 }
 

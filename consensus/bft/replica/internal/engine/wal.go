@@ -34,7 +34,8 @@ func walPath(dir *datadir.Dir) string { return filepath.Join(dir.Path(walDir), "
 func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 	signed := dir.Record()
 	if signed.Height > height && signed.Lock.State == datadir.LockUnknown {
-		log.Warn("the write-ahead log of an older build is incomplete; the replica casts no prevote at this height until the others agree in a round",
+		log.Warn("the write-ahead log of an older build is incomplete; "+
+			"the replica casts no prevote at this height until the others agree in a round",
 			"height", signed.Height)
 	}
 	if signed.Height <= height+1 {
