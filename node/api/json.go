@@ -77,7 +77,9 @@ func serveLines[Req, Res any](h *Handler, w http.ResponseWriter, r *http.Request
 
 	// These writes fail if the caller has gone.
 	if e, failed := errors.AsType[*connect.Error](err); failed && started {
-		_ = json.NewEncoder(w).Encode(map[string]map[string]string{"error": {"code": e.Code().String(), "reason": e.Meta().Get(reasonHeader), "message": e.Message()}})
+		_ = json.NewEncoder(w).Encode(map[string]map[string]string{
+			"error": {"code": e.Code().String(), "reason": e.Meta().Get(reasonHeader), "message": e.Message()},
+		})
 	} else if failed {
 		_ = h.errors.Write(w, r, e)
 	}

@@ -28,7 +28,8 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 	}
 	defer func() { _ = l.Close() }() // the server has usually closed it
 
-	secure := config != nil && (h.cfg.Authenticate != nil || h.cfg.TokenFile != "" || config.ClientAuth >= tls.VerifyClientCertIfGiven || config.GetConfigForClient != nil)
+	secure := config != nil && (h.cfg.Authenticate != nil || h.cfg.TokenFile != "" ||
+		config.ClientAuth >= tls.VerifyClientCertIfGiven || config.GetConfigForClient != nil)
 	if !secure && !isLocal(l.Addr()) {
 		return invalid("%s is not a loopback address, so the API needs TLS, and client certificates, TokenFile or Authenticate", l.Addr())
 	}

@@ -207,7 +207,8 @@ func instancesOf(list []service.Instance) *pb.Instances {
 	res := new(pb.Instances)
 	for _, in := range list {
 		res.Instances = append(res.Instances, &pb.Instance{
-			Addr: in.Addr, Tags: in.Tags, Meta: in.Meta, Weight: int32(in.Weight), Node: in.Node, Zone: in.Zone, Healthy: in.Healthy, Reason: validText(in.Reason),
+			Addr: in.Addr, Tags: in.Tags, Meta: in.Meta, Weight: int32(in.Weight),
+			Node: in.Node, Zone: in.Zone, Healthy: in.Healthy, Reason: validText(in.Reason),
 		})
 	}
 	return res

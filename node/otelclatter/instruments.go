@@ -30,7 +30,8 @@ func newInstruments(m metric.Meter) *instruments {
 		c, err := m.Int64Counter(name, metric.WithDescription(description))
 		return orNoop[metric.Int64Counter](c, err, noop.Int64Counter{})
 	}
-	leaderless, err := m.Float64Counter("clatter.raft.leaderless", metric.WithUnit("s"), metric.WithDescription("Time without a Raft leader, added when a leader is back."))
+	leaderless, err := m.Float64Counter("clatter.raft.leaderless", metric.WithUnit("s"),
+		metric.WithDescription("Time without a Raft leader, added when a leader is back."))
 	return &instruments{
 		waits:      histogram("clatter.lock.wait", "Duration of successful acquisitions."),
 		holds:      histogram("clatter.lock.hold", "Duration of holds that have ended."),

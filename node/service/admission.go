@@ -41,7 +41,8 @@ func (c *Catalog) admit(ctx context.Context, r *Registration) error {
 		}
 	}
 	if size >= MaxInstances {
-		return fmt.Errorf("%w: the service has %d instances, and the limit is %d: close some, or use several names", consensus.ErrOverloaded, size, MaxInstances)
+		return fmt.Errorf("%w: the service has %d instances, and the limit is %d: close some, or use several names",
+			consensus.ErrOverloaded, size, MaxInstances)
 	}
 	if err := c.addExclusively(r); err != nil {
 		return err

@@ -76,7 +76,8 @@ func (g *gateway) serveSite(ctx context.Context, from string, c conn) {
 		g.stats.inbound.Add(1)
 		defer g.stats.inbound.Add(-1)
 		x := &executor{
-			g: g, cluster: g.node.Consensus(), caller: site + "/" + h.node, out: newOutbox(), reads: make(chan struct{}, maxReads), own: make(chan struct{}, ownReads),
+			g: g, cluster: g.node.Consensus(), caller: site + "/" + h.node, out: newOutbox(),
+			reads: make(chan struct{}, maxReads), own: make(chan struct{}, ownReads),
 			running: map[uint64]*job{}, sessions: map[command.SessionID]bool{}, routes: map[command.SessionID]func(){},
 		}
 		return x.run(ctx, c)

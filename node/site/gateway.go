@@ -73,7 +73,8 @@ func Serve(ctx context.Context, n *node.Node, cfg Config) error {
 		return fmt.Errorf("serve as a gateway: %w", invalid("the node is nil or was not started"))
 	}
 	if host.ClientOnly {
-		return fmt.Errorf("serve as a gateway on node %s: %w", n.Name(), invalid("the node is ClientOnly, and only members are gateways: use NonVoter for one that must not vote"))
+		return fmt.Errorf("serve as a gateway on node %s: %w", n.Name(),
+			invalid("the node is ClientOnly, and only members are gateways: use NonVoter for one that must not vote"))
 	}
 	err := cfg.normalize(n.Name(), host.Cluster)
 	if checker := host.Access; err == nil && checker != nil { // it keeps sessions for the nodes of other sites
@@ -197,7 +198,9 @@ func (g *gateway) register(catalog *service.Catalog) error {
 				continue
 			}
 			if site := in.Meta["site"]; site != g.cfg.Site {
-				return &node.ConfigError{Field: "Site", Reason: fmt.Sprintf("%q, but gateway %s of the same cluster has %q: use one name on all of them", g.cfg.Site, in.Node, site)}
+				return &node.ConfigError{Field: "Site", Reason: fmt.Sprintf(
+					"%q, but gateway %s of the same cluster has %q: use one name on all of them",
+					g.cfg.Site, in.Node, site)}
 			}
 			others++
 		}

@@ -148,20 +148,25 @@ func (m *mirror) read(ctx context.Context, start *cursor, checked *link, steps c
 func (m *mirror) apply(ctx context.Context, s step) error {
 	for _, e := range s.edits {
 		if len(m.to)+len(e.key) > kv.MaxKey {
-			return fmt.Errorf("%w: %s would have more than %d bytes: use a shorter local prefix, or a shorter key at the source", errLongKey, display.Quote(m.from+e.key), kv.MaxKey)
+			return fmt.Errorf(
+				"%w: %s would have more than %d bytes: use a shorter local prefix, or a shorter key at the source",
+				errLongKey, display.Quote(m.from+e.key), kv.MaxKey)
 		}
 	}
+
 	next := cursor{MirrorInfo: m.cursor.Load().MirrorInfo, Genesis: m.remote.client.Genesis(), Term: s.term, Last: s.last}
 	next.MirrorStatus = MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}
 	if m.fitsWithCursor(len(s.edits), s.bytes) && (!s.repair || s.bytes <= mergeBytes) {
 		return m.commit(ctx, s.edits, &next)
 	}
+
 	split := s.repair || len(s.edits) > kv.MaxOps || s.bytes > kv.MaxValue
 	if c := m.cursor.Load(); c.Genesis == 0 || (c.Synced && split) {
 		if err := m.markUnsynced(ctx); err != nil {
 			return err
 		}
 	}
+
 	for rest := s.edits; len(rest) > 0; {
 		n, size := 1, len(rest[0].value)
 		for ; n < min(len(rest), kv.MaxOps) && (!split || size+len(rest[n].value) <= mergeBytes); n++ {
@@ -172,6 +177,7 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 		}
 		rest = rest[n:]
 	}
+
 	return m.commit(ctx, nil, &next)
 }
 

@@ -44,7 +44,10 @@ func (g *gateway) checkHealth(led time.Time) time.Time {
 	if !g.serving.Load() {
 		g.outage.Store(&now)
 	}
-	g.paths.set(g.cfg.Site, g.name, sighting{heard: now, genesis: g.genesis(), serving: g.serving.Load(), gateways: []string{g.node.Name()}, live: g.liveNodes()})
+	g.paths.set(g.cfg.Site, g.name, sighting{
+		heard: now, genesis: g.genesis(), serving: g.serving.Load(),
+		gateways: []string{g.node.Name()}, live: g.liveNodes(),
+	})
 	return led
 }
 
@@ -56,7 +59,8 @@ func (g *gateway) logChanges(reachable map[string]bool, now time.Time) {
 		is := s.rank(now) != unusable
 		switch {
 		case s.conflict:
-			g.warn("two different clusters claim one site name, so calls to it are refused: correct Config.Site on the gateways of one", "site", name, "gateways", s.gateways)
+			g.warn("two different clusters claim one site name, so calls to it are refused: correct Config.Site on the gateways of one",
+				"site", name, "gateways", s.gateways)
 		case name == g.cfg.Site || is == reachable[name]:
 		case is:
 			g.log.Info("a site is reachable", "site", name, "rtt", s.rtt)
@@ -82,7 +86,8 @@ func (g *gateway) track(members *membership.List) {
 		changed := members.Changed()
 		wanted, ignored := withinLimits(g.cfg.Site, members.Peers())
 		if len(ignored) > 0 {
-			g.warn("gateways are ignored: their names are invalid, or the federation has too many", "ignored", ignored[:min(len(ignored), 10)], "max_sites", MaxSites, "max_gateways", MaxGateways)
+			g.warn("gateways are ignored: their names are invalid, or the federation has too many",
+				"ignored", ignored[:min(len(ignored), 10)], "max_sites", MaxSites, "max_gateways", MaxGateways)
 		}
 
 		for name, p := range probers {

@@ -146,7 +146,8 @@ func httpStatus(err error) int {
 	switch {
 	case is(errForbidden):
 		return http.StatusForbidden
-	case is(errNotFound, inspect.ErrNoLimiter, kv.ErrNotFound, session.ErrNotFound, workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound, shard.ErrNotFound):
+	case is(errNotFound, inspect.ErrNoLimiter, kv.ErrNotFound, session.ErrNotFound,
+		workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound, shard.ErrNotFound):
 		return http.StatusNotFound
 	case is(consensus.ErrInvalid):
 		return http.StatusBadRequest

@@ -108,7 +108,9 @@ func (d *dashboard) lock(ctx context.Context, r request) (any, error) {
 		return nil, err
 	}
 	var info command.LockInfo
-	if _, err := d.query(ctx, &command.Query{Kind: command.QueryLock, Space: r.space(), Name: name, Limit: detailOwners}, &info); err != nil && !errors.Is(err, errNotFound) {
+	if _, err := d.query(ctx, &command.Query{
+		Kind: command.QueryLock, Space: r.space(), Name: name, Limit: detailOwners,
+	}, &info); err != nil && !errors.Is(err, errNotFound) {
 		return nil, fmt.Errorf("lock %s: %w", display.Quote(name), err)
 	}
 	info.Name = name // a name that the cluster does not know is a free lock

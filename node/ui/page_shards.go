@@ -25,7 +25,8 @@ func (d *dashboard) shardGroups(ctx context.Context, r request) (any, error) {
 }
 
 func (d *dashboard) shardGroup(ctx context.Context, r request) (any, error) {
-	page, err := inspect.Shards(ctx, d.node, r.Get("name"), inspect.ShardFilter{State: r.Get("state"), Prefix: r.Get("prefix"), After: r.Get("after")}, pageSize)
+	page, err := inspect.Shards(ctx, d.node, r.Get("name"),
+		inspect.ShardFilter{State: r.Get("state"), Prefix: r.Get("prefix"), After: r.Get("after")}, pageSize)
 	for i := 0; i < len(page.Shards) && !r.readValues; i++ {
 		page.Shards[i].Error = ""
 	}

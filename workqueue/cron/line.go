@@ -74,7 +74,9 @@ func cutZone(words []string, fallback *time.Location) ([]string, *time.Location,
 	}
 	zone, err := time.LoadLocation(name)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s is unknown: use a name such as Europe/Berlin, and import time/tzdata if the machine has no zone database", display.Quote(name))
+		return nil, nil, fmt.Errorf(
+			"%s is unknown: use a name such as Europe/Berlin, and import time/tzdata if the machine has no zone database",
+			display.Quote(name))
 	}
 	return words[1:], zone, nil
 }

@@ -110,7 +110,8 @@ func (t *table) expire(ctx context.Context, batch int64, keep time.Duration) (mo
 	now := time.Now().UnixMilli()
 	// SUBSTR lets MySQL keep the derived table in memory.
 	oldest := "SELECT id, token, relayed, SUBSTR(error, 1, 32) AS note FROM %s" + t.hints.byBatch + " WHERE batch > 0 AND batch <= ? ORDER BY batch, id LIMIT ?"
-	found, err := query(ctx, t, "SELECT id, token, relayed, note FROM ("+oldest+") oldest WHERE relayed < ?", []any{batch, batchRows, now - keep.Milliseconds()},
+	found, err := query(ctx, t, "SELECT id, token, relayed, note FROM ("+oldest+") oldest WHERE relayed < ?",
+		[]any{batch, batchRows, now - keep.Milliseconds()},
 		each(func(k *kept) []any { return []any{&k.id, &k.token, &k.relayed, &k.note} }))
 	if err != nil {
 		return false, err

@@ -56,7 +56,8 @@ func (c *clock) compare(ctx context.Context) error {
 		log.Debug("a saga cannot read the leader's clock", "err", display.Error(err))
 	case lead > command.WallTolerance:
 		c.lead.Store(int64(lead))
-		log.Warn("this node's wall clock is ahead of the leader's, so a saga's deadlines follow the leader's; check time synchronization", "by", lead.Round(time.Second))
+		log.Warn("this node's wall clock is ahead of the leader's, so a saga's deadlines follow the leader's; check time synchronization",
+			"by", lead.Round(time.Second))
 	default:
 		c.lead.Store(0)
 	}

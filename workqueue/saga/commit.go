@@ -132,7 +132,8 @@ func (d *driver[T]) overdraw() bool {
 
 func (d *driver[T]) warnFull(err error) {
 	if d.overdraft.warned.Allow("", time.Minute) {
-		kv.KeeperOf(d.store.keys).Logger().Warn("a saga cannot record a step at a limit, and waits for finished runs to expire; raise the limit to continue now",
+		kv.KeeperOf(d.store.keys).Logger().Warn(
+			"a saga cannot record a step at a limit, and waits for finished runs to expire; raise the limit to continue now",
 			"saga", d.store.name, "run", d.run.id, "err", display.Error(err))
 	}
 }

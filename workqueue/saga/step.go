@@ -35,9 +35,11 @@ const (
 type Step[T any] struct {
 	Name     string                                            // unique in the saga, and stored with each run
 	Do, Undo func(ctx context.Context, c Call, state *T) error // Undo may be nil, and so may the Do of a step that waits
-	Attempts int                                               // of Do, and again of Undo; default 5, and see Config.RetryFor; a refusal at a limit counts only if it is 1
-	Timeout  time.Duration                                     // of an attempt; default 1 min, at least 1 ms
-	Final    bool                                              // the point of no return; the first such step counts
+	// Attempts is the limit for Do, and again for Undo; default 5, and see Config.RetryFor.
+	// A refusal at a limit counts only if Attempts is 1.
+	Attempts int
+	Timeout  time.Duration // of an attempt; default 1 min, at least 1 ms
+	Final    bool          // the point of no return; the first such step counts
 
 	// A step can wait before its Do, without holding a worker: for a time, for a signal, or for
 	// whichever comes first. The Final step cannot wait.

@@ -114,7 +114,8 @@ func parseAddr(addr string) (*url.URL, error) {
 		full = "http://" + addr
 	}
 	u, err := url.Parse(full)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || (bare && u.Port() == "") || u.Port() == "0" || u.User != nil || u.RequestURI() != "/" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
+		(bare && u.Port() == "") || u.Port() == "0" || u.User != nil || u.RequestURI() != "/" {
 		return nil, invalid("Addr is %s, and must be host:port, :port or https://host:port", display.Quote(addr))
 	}
 	return u, nil

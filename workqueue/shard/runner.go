@@ -52,7 +52,10 @@ type runner struct {
 }
 
 func newRunner(w *worker, t *term, s *state, name string) *runner {
-	r := &runner{w: w, term: t, name: name, created: s.created(name), page: pageOf(name), mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {}}
+	r := &runner{
+		w: w, term: t, name: name, created: s.created(name), page: pageOf(name),
+		mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {},
+	}
 	r.streak = s.failures(name)
 	r.ctx, r.cancel = context.WithCancelCause(t.ctx)
 	return r

@@ -24,14 +24,21 @@ type dragonboatHost struct {
 
 // joinDragonboat uses the timers of the library's examples.
 func joinDragonboat(_ context.Context, l layout) (member, error) {
-	for _, name := range []string{"raft", "rsm", "transport", "dragonboat", "logdb", "raftpb", "config", "settings", "pebblekv", "registry", "server", "utils"} {
+	for _, name := range []string{
+		"raft", "rsm", "transport", "dragonboat", "logdb", "raftpb", "config",
+		"settings", "pebblekv", "registry", "server", "utils",
+	} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
 	targets := map[uint64]dragonboat.Target{}
 	for i, address := range l.Peers {
 		targets[uint64(i+1)] = address
 	}
-	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: filepath.Join(l.Dir, memberName(l.Number)), RTTMillisecond: 200, RaftAddress: l.Peers[l.Number]})
+	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
+		NodeHostDir:    filepath.Join(l.Dir, memberName(l.Number)),
+		RTTMillisecond: 200,
+		RaftAddress:    l.Peers[l.Number],
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,12 @@ func (s *suite) run(ctx context.Context, b *bench) error {
 	for _, f := range s.figures {
 		patterns = append(patterns, "^Benchmark"+strings.ReplaceAll(regexp.QuoteMeta(f.benchmark), "/", "$/^")+"$")
 	}
-	args := slices.Concat(strings.Fields(s.wrapper), []string{s.binary(b.Suites), "-test.run=^$", "-test.bench=" + strings.Join(patterns, "|")}, strings.Fields(s.args))
+
+	args := slices.Concat(
+		strings.Fields(s.wrapper),
+		[]string{s.binary(b.Suites), "-test.run=^$", "-test.bench=" + strings.Join(patterns, "|")},
+		strings.Fields(s.args),
+	)
 	cmd := command(ctx, args[0], args[1:]...)
 	// A wrapper stops its servers when its process group is interrupted.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGINT}
@@ -61,6 +66,7 @@ func (s *suite) run(ctx context.Context, b *bench) error {
 	if !slices.Contains(s.needs, postgreSQL) { // which may run as another user
 		cmd.Env = append(os.Environ(), "TMPDIR="+b.Dir) // removed also after an interrupt
 	}
+
 	var logs bytes.Buffer
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = root, &logs, 10*time.Second
 	out, err := cmd.Output()
@@ -71,6 +77,7 @@ func (s *suite) run(ctx context.Context, b *bench) error {
 		}
 		err = errors.Join(err, missing)
 	}
+
 	if err != nil {
 		return fmt.Errorf("%w\n%s%s", err, out, &logs)
 	}

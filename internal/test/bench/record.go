@@ -53,7 +53,10 @@ func openRecord(ctx context.Context, file string, s settings, resume bool) (*rec
 	if err != nil {
 		return nil, fmt.Errorf("find the commit with git: %w", err)
 	}
-	now := &record{file: file, Commit: strings.TrimSpace(string(commit)), Machine: describeMachine(), Time: s.Time, Processes: true, Versions: peerVersions(ctx)}
+	now := &record{
+		file: file, Commit: strings.TrimSpace(string(commit)), Machine: describeMachine(),
+		Time: s.Time, Processes: true, Versions: peerVersions(ctx),
+	}
 	if !resume {
 		return now, nil
 	}

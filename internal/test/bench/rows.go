@@ -79,11 +79,20 @@ var rows = []row{
 	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", setUp: allInOne, alone: manyWatchers, own: true, extra: true},
 	{name: "nodes", title: "Writes from 100 nodes", setUp: allInOne, alone: manyWriters, own: true, once: true},
 	{name: "volatile", title: "An empty volatile task", setUp: "1 node", alone: volatileTasks, own: true},
-	{name: "cluster/100", title: "100 nodes that start together and then idle", setUp: votersApart, alone: idleCluster(100), own: true, once: true, extra: true},
+	{
+		name: "cluster/100", title: "100 nodes that start together and then idle", setUp: votersApart,
+		alone: idleCluster(100), own: true, once: true, extra: true,
+	},
 	{name: "cluster/200", title: "200 nodes that start together", setUp: votersApart, alone: largeCluster(200), own: true, once: true},
 	{name: "keys", title: "A million keys", setUp: oneProcess, suite: millionKeysSuite, own: true, once: true},
 	{name: "purge", title: "A directory after 300 MiB of tasks are purged", setUp: oneProcess, suite: purgeSuite, own: true, once: true},
 	{name: "memory/keys", title: "100 keys are overwritten, 50,000 times in all", alone: peakMemory(layout{}, overwriteKeys), memory: true, extra: true},
-	{name: "memory/backup", title: "A backlog of 200 MB is backed up, `GOMEMLIMIT=300MiB`", alone: peakMemory(layout{GoMemLimit: "300MiB", Backups: true}, backUpBacklog), memory: true, extra: true},
-	{name: "memory/drain", title: "A backlog of 336 MB drains, `GOMEMLIMIT=410MiB`", alone: peakMemory(layout{GoMemLimit: "410MiB"}, drainBacklog), memory: true, extra: true},
+	{
+		name: "memory/backup", title: "A backlog of 200 MB is backed up, `GOMEMLIMIT=300MiB`",
+		alone: peakMemory(layout{GoMemLimit: "300MiB", Backups: true}, backUpBacklog), memory: true, extra: true,
+	},
+	{
+		name: "memory/drain", title: "A backlog of 336 MB drains, `GOMEMLIMIT=410MiB`",
+		alone: peakMemory(layout{GoMemLimit: "410MiB"}, drainBacklog), memory: true, extra: true,
+	},
 }

@@ -50,7 +50,9 @@ var dirOwner = regexp.MustCompile(` belongs to (\S+) and Name is `)
 // agentStartError rewrites an error of node.Start in terms of flags.
 func agentStartError(err error, cfg *node.Config) error {
 	if owner := dirOwner.FindStringSubmatch(err.Error()); owner != nil && errors.Is(err, node.ErrNameTaken) {
-		return withExit(exitConflict, fmt.Errorf("data directory %s belongs to node %s: use --name %[2]s, or another --dir for %s", cfg.Dir, owner[1], cfg.Name))
+		return withExit(exitConflict, fmt.Errorf(
+			"data directory %s belongs to node %s: use --name %[2]s, or another --dir for %s",
+			cfg.Dir, owner[1], cfg.Name))
 	}
 	return configError(err, "--join")
 }

@@ -238,7 +238,8 @@ func (a *app) noteLeftOut(rest *node.LeftOut) {
 		counts = append(counts, fmt.Sprintf("%d %s", rest.Commands[operation], operation))
 	}
 	a.note("%s", rest.Cause)
-	a.note("The backup has everything before that entry. It leaves out entries %d to %d (commands: %s).", rest.First, rest.Last, cmp.Or(strings.Join(counts, ", "), "none"))
+	a.note("The backup has everything before that entry. It leaves out entries %d to %d (commands: %s).",
+		rest.First, rest.Last, cmp.Or(strings.Join(counts, ", "), "none"))
 	a.note("Keep the directory, and report the bug with this stack:")
 	for line := range strings.SplitSeq(rest.Stack, "\n") {
 		a.note("  %s", line)

@@ -16,18 +16,29 @@ func init() { register(countersCommand) }
 
 func countersCommand(a *app) *cobra.Command {
 	others := []*cobra.Command{
-		{Use: "get NAME", Aliases: []string{"show"}, Short: "Print the value of a counter; one that was never used is 0", Args: argCount(1, 1), RunE: a.online(a.getCounter)},
+		{
+			Use: "get NAME", Aliases: []string{"show"}, Short: "Print the value of a counter; one that was never used is 0",
+			Args: argCount(1, 1), RunE: a.online(a.getCounter),
+		},
 		{
 			Use: "add NAME AMOUNT", Short: "Add to a counter, and print its new value", Example: "  clatter counters add stock -- -5",
 			Args: argCount(2, 2), RunE: a.online(a.addToCounter),
 		},
-		{Use: "set NAME VALUE", Short: "Replace the value of a counter", Args: argCount(2, 2), RunE: a.streaming(a.setCounter)},
-		{Use: "delete NAME", Aliases: []string{"del", "rm"}, Short: "Set a counter to 0 and forget its name", Args: argCount(1, 1), RunE: a.streaming(a.deleteCounter)},
+		{
+			Use: "set NAME VALUE", Short: "Replace the value of a counter",
+			Args: argCount(2, 2), RunE: a.streaming(a.setCounter),
+		},
+		{
+			Use: "delete NAME", Aliases: []string{"del", "rm"}, Short: "Set a counter to 0 and forget its name",
+			Args: argCount(1, 1), RunE: a.streaming(a.deleteCounter),
+		},
 	}
 	for _, cmd := range others {
 		cmd.ValidArgsFunction = a.completeFirst(counterNames)
 	}
-	return listByDefault(&cobra.Command{Use: "counters", Aliases: []string{"counter"}, Short: "List, read and change counters"}, countersListCommand(a), others...)
+	return listByDefault(
+		&cobra.Command{Use: "counters", Aliases: []string{"counter"}, Short: "List, read and change counters"},
+		countersListCommand(a), others...)
 }
 
 func counterNames(ctx context.Context, n *node.Node, _ []string, prefix string) (names []string) {

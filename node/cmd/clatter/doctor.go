@@ -80,7 +80,10 @@ func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (
 		f.Action = doctor.WithFlags(f.Action, flags)
 		advises = advises || strings.Contains(f.Action, "'clatter ")
 		t := newTable()
-		t.add(cell{fmt.Sprintf("%-7s", strings.ToUpper(string(f.Severity))), map[doctor.Severity]color{doctor.Error: red, doctor.Warning: yellow}[f.Severity]}, f.Problem)
+		t.add(cell{
+			fmt.Sprintf("%-7s", strings.ToUpper(string(f.Severity))),
+			map[doctor.Severity]color{doctor.Error: red, doctor.Warning: yellow}[f.Severity],
+		}, f.Problem)
 		t.add(" ", f.Action)
 		paragraphs = append(paragraphs, t)
 	}

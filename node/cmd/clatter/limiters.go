@@ -20,15 +20,29 @@ func init() { register(limitersCommand) }
 func limitersCommand(a *app) *cobra.Command {
 	others := []*cobra.Command{
 		limitersShowCommand(a), limitersSetCommand(a),
-		{Use: "peek NAME KEY", Short: "Show the tokens of a key without taking any", Args: argCount(2, 2), RunE: a.onLimiterKey(nil)},
-		{Use: "reset NAME KEY", Short: "Give a key its whole burst again", Args: argCount(2, 2), RunE: a.onLimiterKey(resetKey)},
-		{Use: "refund NAME KEY TOKENS", Short: "Give tokens back to a key", Args: argCount(3, 3), RunE: a.onLimiterKey(a.refundKey)},
-		{Use: "delete NAME", Aliases: []string{"del", "rm"}, Short: "Forget a limiter's limit and all its keys", Args: argCount(1, 1), RunE: a.streaming(a.deleteLimiter)},
+		{
+			Use: "peek NAME KEY", Short: "Show the tokens of a key without taking any",
+			Args: argCount(2, 2), RunE: a.onLimiterKey(nil),
+		},
+		{
+			Use: "reset NAME KEY", Short: "Give a key its whole burst again",
+			Args: argCount(2, 2), RunE: a.onLimiterKey(resetKey),
+		},
+		{
+			Use: "refund NAME KEY TOKENS", Short: "Give tokens back to a key",
+			Args: argCount(3, 3), RunE: a.onLimiterKey(a.refundKey),
+		},
+		{
+			Use: "delete NAME", Aliases: []string{"del", "rm"}, Short: "Forget a limiter's limit and all its keys",
+			Args: argCount(1, 1), RunE: a.streaming(a.deleteLimiter),
+		},
 	}
 	for _, cmd := range others {
 		cmd.ValidArgsFunction = a.completeFirst(limiterNames)
 	}
-	return listByDefault(&cobra.Command{Use: "limiters", Aliases: []string{"limiter"}, Short: "List and change rate limiters and their keys"}, limitersListCommand(a), others...)
+	return listByDefault(
+		&cobra.Command{Use: "limiters", Aliases: []string{"limiter"}, Short: "List and change rate limiters and their keys"},
+		limitersListCommand(a), others...)
 }
 
 func limiterNames(ctx context.Context, n *node.Node, _ []string, prefix string) (names []string) {

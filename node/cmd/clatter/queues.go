@@ -17,7 +17,10 @@ import (
 func init() { register(queuesCommand) }
 
 func queuesCommand(a *app) *cobra.Command {
-	return listByDefault(&cobra.Command{Use: "queues", Aliases: []string{"queue"}, Short: "List, pause, throttle and delete durable queues and their schedules"},
+	return listByDefault(&cobra.Command{
+		Use: "queues", Aliases: []string{"queue"},
+		Short: "List, pause, throttle and delete durable queues and their schedules",
+	},
 		queuesListCommand(a), queuesShowCommand(a), queuesPauseCommand(a), queuesResumeCommand(a), queuesDeleteCommand(a),
 		queuesSetCommand(a), queuesResetCommand(a),
 		schedulesListCommand(a, "schedules"), schedulesRemoveCommand(a, "unschedule"))

@@ -19,7 +19,9 @@ func init() { register(sagasCommand) }
 
 func sagasCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, signal and repair the runs of sagas"}
-	return listByDefault(cmd, sagasListCommand(a), sagasShowCommand(a), sagasSignalCommand(a), sagasRedriveCommand(a), sagasSkipCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
+	return listByDefault(cmd,
+		sagasListCommand(a), sagasShowCommand(a), sagasSignalCommand(a),
+		sagasRedriveCommand(a), sagasSkipCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
 }
 
 func sagasListCommand(a *app) *cobra.Command {

@@ -61,7 +61,8 @@ func sagasSignalCommand(a *app) *cobra.Command {
 			if err := saga.Inspect(n).Signal(ctx, name, id, step, value); err != nil {
 				return sagaExit(err)
 			}
-			return a.printLine(sagaAction{name, id, "signal"}, "signaled step %s in run %s of saga %s", display.Quote(step), display.Quote(id), display.Quote(name))
+			return a.printLine(sagaAction{name, id, "signal"}, "signaled step %s in run %s of saga %s",
+				display.Quote(step), display.Quote(id), display.Quote(name))
 		}),
 	}
 }
@@ -123,7 +124,8 @@ func sagasAbortCommand(a *app) *cobra.Command {
 				abort, risk = in.ForceUndo, ", even past its point of no return"
 			}
 			if r.CanAbort || (force && r.Status != saga.Done) { // otherwise Abort says why not
-				if err := a.confirm(ctx, "Undo run %s of saga %s from step %s%s", display.Quote(id), display.Quote(name), display.Quote(r.Step), risk); err != nil {
+				if err := a.confirm(ctx, "Undo run %s of saga %s from step %s%s",
+					display.Quote(id), display.Quote(name), display.Quote(r.Step), risk); err != nil {
 					return err
 				}
 			}

@@ -78,7 +78,9 @@ func (a *app) drainInstances(ctx context.Context, n *node.Node, name, which, rea
 		return err
 	}
 	if len(instances) == 0 {
-		return withExit(exitNotFound, fmt.Errorf("service %s has no instance with the address or node %s: 'clatter services' lists them", display.Quote(name), display.Quote(which)))
+		return withExit(exitNotFound, fmt.Errorf(
+			"service %s has no instance with the address or node %s: 'clatter services' lists them",
+			display.Quote(name), display.Quote(which)))
 	}
 
 	act := audit.DrainService

@@ -34,7 +34,8 @@ func shardsCommand(a *app) *cobra.Command {
 			func(ctx context.Context, g *shard.Group, args []string) error { return g.Drain(ctx, args[0]) }),
 		a.changeShards("undrain GROUP NODE", "Let a node have shards again", "",
 			func(ctx context.Context, g *shard.Group, args []string) error { return g.Undrain(ctx, args[0]) }),
-		a.changeShards("resize GROUP COUNT", "Change the number of shards", "Restart all shards of %s, and refuse nodes that start with the old count", resizeShards),
+		a.changeShards("resize GROUP COUNT", "Change the number of shards",
+			"Restart all shards of %s, and refuse nodes that start with the old count", resizeShards),
 		a.changeShards("delete GROUP", "Delete a group that no node runs", "Delete shard group %s and its checkpoints", deleteShards))
 }
 
@@ -125,7 +126,10 @@ func shardsListCommand(a *app) *cobra.Command {
 }
 
 func shardsShowCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "show GROUP", Short: "Show the nodes and shards of a group", Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(shardGroupNames)}
+	cmd := &cobra.Command{
+		Use: "show GROUP", Short: "Show the nodes and shards of a group",
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(shardGroupNames),
+	}
 	var filter inspect.ShardFilter
 	most := pageFlag(cmd)
 	cmd.Flags().StringVar(&filter.State, "state", "", "only shards in this `state`")

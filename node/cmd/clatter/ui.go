@@ -80,7 +80,8 @@ func loopbackAddr(listen string) (netip.AddrPort, error) {
 	}
 	ip, err := netip.ParseAddr(host)
 	if err != nil || !ip.IsLoopback() {
-		return netip.AddrPort{}, errors.New("the dashboard has no login, so it is served only on loopback: use 127.0.0.1, and an SSH tunnel from other machines")
+		return netip.AddrPort{}, errors.New(
+			"the dashboard has no login, so it is served only on loopback: use 127.0.0.1, and an SSH tunnel from other machines")
 	}
 	return netip.AddrPortFrom(ip, port), nil
 }

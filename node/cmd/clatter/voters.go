@@ -106,8 +106,9 @@ func (c voterChange) command(a *app) *cobra.Command {
 			known := slices.Clone(raft.Superseded)
 			for _, m := range a.doctor(n).Members(raft) {
 				if m.Name == name && m.Note.NonVoter && (c.verb == "promote" || c.verb == "transfer") {
-					return withExit(exitConflict, fmt.Errorf("%s never votes, because it runs with NonVoter (--non-voter) or its policy denied the vote at its start: "+
-						"choose another node, or change that and restart it", name))
+					return withExit(exitConflict, fmt.Errorf(
+						"%s never votes, because it runs with NonVoter (--non-voter) or its policy denied the vote at its start: "+
+							"choose another node, or change that and restart it", name))
 				}
 				known = append(known, m.Name)
 			}

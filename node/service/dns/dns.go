@@ -37,9 +37,12 @@ func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.
 	waiting := make(chan struct{}, maxWaiting)
 	if udp != nil {
 		defer func() { _ = udp.Close() }() // Shutdown has usually closed it
-		servers = append(servers, &dns.Server{PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true, waiting}, DecorateReader: func(r dns.Reader) dns.Reader {
-			return screen(retryReads(ctx)(r))
-		}})
+		servers = append(servers, &dns.Server{
+			PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true, waiting},
+			DecorateReader: func(r dns.Reader) dns.Reader {
+				return screen(retryReads(ctx)(r))
+			},
+		})
 	}
 	if tcp != nil {
 		defer func() { _ = tcp.Close() }()                                          // likewise

@@ -24,7 +24,12 @@ const defaultDeadRetention = 14 * 24 * time.Hour
 
 // SettingsOf converts settings as the task table stores them.
 func SettingsOf(m *command.QueueSettings) queuetype.Settings {
-	s := queuetype.Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), ConcurrencyPerKey: int(m.MaxPerKey), Retention: time.Duration(m.Retention)}
+	s := queuetype.Settings{
+		MaxReady:          int(m.MaxReady),
+		Concurrency:       int(m.MaxRunning),
+		ConcurrencyPerKey: int(m.MaxPerKey),
+		Retention:         time.Duration(m.Retention),
+	}
 	s.DeadRetention = cmp.Or(time.Duration(m.DeadRetention), max(defaultDeadRetention, s.Retention))
 	switch {
 	case m.Starts > 0:

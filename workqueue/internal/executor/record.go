@@ -69,7 +69,8 @@ func (x *Executor) LogDeath(id queuetype.TaskID, attempt int, cause, err string)
 // counts those. A caller may hold a lock.
 func (x *Executor) ReportDeadLimit(dropped uint64) {
 	x.Metrics.DropDead(dropped)
-	if x.deaths.AddLimit(x.Name, "dead tasks of a volatile queue", "fix what makes the tasks fail; if their errors are not needed, shorten DeadRetention", dropped) {
+	if x.deaths.AddLimit(x.Name, "dead tasks of a volatile queue",
+		"fix what makes the tasks fail; if their errors are not needed, shorten DeadRetention", dropped) {
 		x.env.Go(x.logDeaths)
 	}
 }

@@ -115,7 +115,8 @@ func measureAll() (wasted bool, err error) {
 			continue
 		}
 		fmt.Printf("tasks=%s workers=%d mode=%s seconds=%.2f pools_seconds=%.2f ratio=%.2f cancelled=%d repeated=%d attempts=%v\n",
-			o.Workload, cmp.Or(o.Workers, *procs), o.Mode, r.took.Seconds(), baseline.Seconds(), float64(r.took)/float64(baseline), r.cancelled, r.repeated, r.attempts)
+			o.Workload, cmp.Or(o.Workers, *procs), o.Mode, r.took.Seconds(), baseline.Seconds(),
+			float64(r.took)/float64(baseline), r.cancelled, r.repeated, r.attempts)
 		wasted = wasted || r.cancelled+r.repeated > 0
 	}
 	return wasted, nil

@@ -11,7 +11,10 @@ import (
 
 // The events that a cluster without faults must keep producing.
 var (
-	inEveryProcess     = []event.Kind{event.Get, event.Put, event.CAS, event.Change, event.Transfer, event.Scan, event.Add, event.NextID, event.Fenced, event.Retained}
+	inEveryProcess = []event.Kind{
+		event.Get, event.Put, event.CAS, event.Change, event.Transfer, event.Scan,
+		event.Add, event.NextID, event.Fenced, event.Retained,
+	}
 	inEveryHomeProcess = []event.Kind{
 		event.Ephemeral, event.Strict, event.Leased, event.Once, event.LatchOpen, event.Exit,
 		event.Submit, event.SagaEnd, event.Commit, event.Register,

@@ -56,7 +56,10 @@ func (b *builder) onceKeys() {
 	once(many, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "aged/once"}}})
 	once(many+1, command.OpSubmit, &command.Submit{Queue: "deleted", Tasks: []command.TaskSpec{{}}})
 	for i := 0; i < many && b.version >= version.Fifth; i++ {
-		b.add(b.app, command.OpAdd, &command.Add{Name: "aged/requests", Delta: 1}).Once = command.OnceKey{Key: name("request", i) + command.RequestSuffix, Digest: value(i, 32)}
+		b.add(b.app, command.OpAdd, &command.Add{Name: "aged/requests", Delta: 1}).Once = command.OnceKey{
+			Key:    name("request", i) + command.RequestSuffix,
+			Digest: value(i, 32),
+		}
 	}
 	b.add(b.app, command.OpDeleteQueue, &command.DeleteQueue{Queue: "deleted", Force: true})
 	b.commit()

@@ -79,7 +79,12 @@ type dataset struct {
 
 func (a *agent) fill(ctx context.Context, path string, level int, options []string) {
 	d := &dataset{Node: a.node, config: a.config, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
-	d.manifest = manifest{Level: level, Schedules: !slices.Contains(options, "no-schedules"), Large: slices.Contains(options, "large"), Notes: map[string]json.RawMessage{}}
+	d.manifest = manifest{
+		Level:     level,
+		Schedules: !slices.Contains(options, "no-schedules"),
+		Large:     slices.Contains(options, "large"),
+		Notes:     map[string]json.RawMessage{},
+	}
 	d.ClockLag = d.clockLag()
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
 	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))

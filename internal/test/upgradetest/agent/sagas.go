@@ -19,10 +19,14 @@ func sagaCommand(ctx context.Context, n *node.Node, arg string) (string, error) 
 		*trail += map[bool]string{false: "+", true: "-"}[c.Undo]
 		return nil
 	}
-	s, err := saga.Open(n, "approvals", saga.Config{}, saga.Step[string]{Name: "reserve", Do: call, Undo: call}, withSignal(saga.Step[string]{Name: "approve", Do: call}))
+	s, err := saga.Open(n, "approvals", saga.Config{},
+		saga.Step[string]{Name: "reserve", Do: call, Undo: call},
+		withSignal(saga.Step[string]{Name: "approve", Do: call}),
+	)
 	if err != nil {
 		return "", err
 	}
+
 	verb, id, _ := strings.Cut(arg, ":")
 	switch verb {
 	case "work":
@@ -40,6 +44,7 @@ func sagaCommand(ctx context.Context, n *node.Node, arg string) (string, error) 
 	if err != nil {
 		return "", err
 	}
+
 	run, err := s.Get(ctx, id)
 	return fmt.Sprintf("%q", fmt.Sprintf("%v [%s] %s", run.Status, run.State, run.Err)), err
 }

@@ -162,7 +162,8 @@ func (d Database) overlapping(t *testing.T) {
 			must(t, err)
 			var waiter sync.WaitGroup
 			waiter.Go(func() {
-				if run, err := d.deliver(late, second, true); !errors.Is(err, refusal(before+pair[:1], second.Undo)) || run != shouldRun(before+pair[:1], second.Undo) {
+				if run, err := d.deliver(late, second, true); !errors.Is(err, refusal(before+pair[:1], second.Undo)) ||
+					run != shouldRun(before+pair[:1], second.Undo) {
 					t.Errorf("%s: the second call: run is %v, error %v", key, run, err)
 				}
 			})

@@ -43,7 +43,10 @@ func (f *Flags) Add(flags *pflag.FlagSet) []string {
 	flags.IntVar(&f.config.MaxStreams, "api-max-streams", 1024, "watches and waiting calls of one caller")
 	flags.IntVar(&f.config.MaxSessions, "api-max-sessions", 1024, "sessions of one caller")
 	f.flags = flags
-	return []string{"api", "api-tls-cert", "api-tls-key", "api-tls-ca", "api-token-file", "api-check-networks", "api-max-requests", "api-max-streams", "api-max-sessions"}
+	return []string{
+		"api", "api-tls-cert", "api-tls-key", "api-tls-ca", "api-token-file", "api-check-networks",
+		"api-max-requests", "api-max-streams", "api-max-sessions",
+	}
 }
 
 // Server is the checked Flags.
@@ -82,7 +85,9 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 	switch anonymous := f.tls.CA == "" && f.config.TokenFile == ""; {
 	case err != nil:
 	case !addr.IP.IsLoopback() && (anonymous || s.tls == nil):
-		return nil, fmt.Errorf("--api %s is not on loopback: use 127.0.0.1, or give --api-tls-cert and --api-tls-key with --api-tls-ca or --api-token-file", display.Quote(f.addr))
+		return nil, fmt.Errorf(
+			"--api %s is not on loopback: use 127.0.0.1, or give --api-tls-cert and --api-tls-key with --api-tls-ca or --api-token-file",
+			display.Quote(f.addr))
 	case hasPolicy && anonymous:
 		return nil, errors.New("a policy needs the names of the API's callers: give --api-token-file or --api-tls-ca")
 	default:

@@ -64,7 +64,10 @@ func newJob() (windows.Handle, error) {
 	}
 	limits := new(windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION)
 	limits.BasicLimitInformation.LimitFlags = windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE
-	if ok, _, err := setJobInformation.Call(uintptr(job), windows.JobObjectExtendedLimitInformation, uintptr(unsafe.Pointer(limits)), unsafe.Sizeof(*limits)); ok == 0 {
+	if ok, _, err := setJobInformation.Call(
+		uintptr(job), windows.JobObjectExtendedLimitInformation,
+		uintptr(unsafe.Pointer(limits)), unsafe.Sizeof(*limits),
+	); ok == 0 {
 		return 0, errors.Join(err, windows.CloseHandle(job))
 	}
 	return job, nil
