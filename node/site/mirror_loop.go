@@ -200,7 +200,8 @@ func (m *mirror) checkLoop(ctx context.Context) error {
 	}
 	loop, err := m.remote.client.dir.trace(ctx, feed{m.remote.Name(), m.from, m.to})
 	if len(loop) > 0 {
-		return invalid("it would copy its own output in a cycle of mirrors through %s: mirror into a prefix that they do not copy, or stop one of them and wait %v",
+		return invalid("it would copy its own output in a cycle of mirrors through %s: "+
+			"mirror into a prefix that they do not copy, or stop one of them and wait %v",
 			display.Text(strings.Join(loop, ", ")), mirrorSilence)
 	}
 	c.passed = err == nil

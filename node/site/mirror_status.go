@@ -71,7 +71,8 @@ func (c *cursor) encode() []byte {
 func decodeCursor(e kv.Entry) (c cursor) {
 	to := strings.TrimPrefix(e.Key, MirrorPrefix)
 	if json.Unmarshal(e.Value, &c) != nil || c.To != to || !isLabel(c.Site) || c.Genesis == 0 || (c.Synced && c.Rev == 0) {
-		c = cursor{malformed: invalid("the key %s is not the status of a mirror: mirror into another prefix, or, if nothing else uses the key, delete it and the copy to start over",
+		c = cursor{malformed: invalid("the key %s is not the status of a mirror: "+
+			"mirror into another prefix, or, if nothing else uses the key, delete it and the copy to start over",
 			display.Quote(e.Key))}
 		c.To = to
 	}

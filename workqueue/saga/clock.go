@@ -42,11 +42,13 @@ func (c *clock) compare(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	now := time.Now() // before the leader's reading, so that a slow answer does not count as a lead
 	elapsed, byWall := now.Sub(c.compared), now.Round(0).Sub(c.compared)
 	if elapsed < compareEvery && (byWall-elapsed).Abs() <= command.WallTolerance {
 		return nil
 	}
+
 	leader, err := c.leaderTime(ctx)
 	log := kv.KeeperOf(c.store.keys).Logger().With("saga", c.store.name)
 	switch lead := now.Sub(leader); {
@@ -56,11 +58,13 @@ func (c *clock) compare(ctx context.Context) error {
 		log.Debug("a saga cannot read the leader's clock", "err", display.Error(err))
 	case lead > command.WallTolerance:
 		c.lead.Store(int64(lead))
-		log.Warn("this node's wall clock is ahead of the leader's, so a saga's deadlines follow the leader's; check time synchronization",
+		log.Warn("this node's wall clock is ahead of the leader's, so a saga's deadlines follow the leader's; "+
+			"check time synchronization",
 			"by", lead.Round(time.Second))
 	default:
 		c.lead.Store(0)
 	}
+
 	c.compared = now
 	return nil
 }

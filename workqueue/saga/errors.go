@@ -26,7 +26,8 @@ var (
 	// ErrDeadline is the cause with which a run's deadline ends the context of a Do.
 	ErrDeadline = errors.New("the run's deadline has passed")
 	// ErrCompleted reports an Undo that [SQLOnce] refuses because its run has passed the point of no return before.
-	ErrCompleted = errors.New("the run has passed its point of no return before, so it is not undone: a backup was restored, or its run ID was reused; check that its later steps were done, and then discard it")
+	ErrCompleted = errors.New("the run has passed its point of no return before, so it is not undone: " +
+		"a backup was restored, or its run ID was reused; check that its later steps were done, and then discard it")
 	// ErrUndone reports a Do that [SQLOnce] refuses because its run has been undone.
 	ErrUndone = errors.New("the run has been undone before: the call is late, its run ID was reused, or a backup was restored")
 

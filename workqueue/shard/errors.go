@@ -33,7 +33,8 @@ func (e *MismatchError) Error() string {
 		}
 		return display.Count(count, "numbered shard")
 	}
-	return fmt.Sprintf("the cluster has %s, and this node expects %s: correct its Config, or leave Count and Named unset to accept the cluster's",
+	return fmt.Sprintf("the cluster has %s, and this node expects %s: "+
+		"correct its Config, or leave Count and Named unset to accept the cluster's",
 		describe(e.Have), describe(e.Want))
 }
 

@@ -43,7 +43,8 @@ func run(ctx context.Context) error {
 
 	var s settings
 	rowNames := flag.String("rows", "page",
-		"rows or groups of rows, separated by commas; \"page\" is those of docs/reference/benchmarks.md, \"readme\" those of the README, and \"all\" every row")
+		"rows or groups of rows, separated by commas; "+
+			"\"page\" is those of docs/reference/benchmarks.md, \"readme\" those of the README, and \"all\" every row")
 	peerNames := flag.String("peers", "all", "systems to measure beside clatter, separated by commas, or \"none\"")
 	rounds := flag.Int("rounds", 5, "rounds, of which the tables show medians; 0 only compiles")
 	binaries := flag.String("binaries", "", "keep the suites' binaries in this `directory`, so that a later run need not link them")
@@ -54,7 +55,8 @@ func run(ctx context.Context) error {
 	resume := flag.Bool("resume", false, "with -publish: keep the saved results, and measure only what failed or is missing")
 	redraw := flag.Bool("redraw", false, "rewrite the pages and the chart from the saved results, and exit")
 	flag.DurationVar(&s.Time, "time", 2500*time.Millisecond,
-		"length of one measurement under load; \"page\" gives two fifths of it to the rows outside the README and the chart")
+		"length of one measurement under load; "+
+			"\"page\" gives two fifths of it to the rows outside the README and the chart")
 	flag.IntVar(&s.Kills, "kills", 1, "leaders to kill in each round of the failover row")
 	flag.StringVar(&s.Profile, "cpuprofile", "", "write a CPU profile of each row to files with this `prefix`")
 	flag.Parse()

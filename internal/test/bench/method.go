@@ -33,7 +33,8 @@ func (rec *record) headlineMethod() string {
 	if !rec.Processes {
 		return "These are medians of " + rounds + ", with all members in one process except for failover.\n"
 	}
-	return "These are medians of " + rounds + ", in which the systems take turns. The callers are spread over three processes. With clatter and etcd, each of those\n" +
+	return "These are medians of " + rounds + ", in which the systems take turns. The callers are spread over three processes. " +
+		"With clatter and etcd, each of those\n" +
 		"embeds one member; Redis, asynq's Redis and River's PostgreSQL are single servers. A single caller is at the leader.\n" +
 		"A task counts when its handler has run.\n" + rec.failures()
 }
@@ -46,7 +47,8 @@ func (rec *record) describe() string {
 	}
 	text += ".\n" + rec.failures()
 	if !rec.Processes {
-		return text + "\nThe members of clatter, etcd, dragonboat and hashicorp/raft ran **in one process** with their callers. For failover, those of clatter and etcd were processes of their own.\n"
+		return text + "\nThe members of clatter, etcd, dragonboat and hashicorp/raft ran **in one process** with their callers. " +
+			"For failover, those of clatter and etcd were processes of their own.\n"
 	}
 	return text + `
 In the tables with a column for each system, **each member is a process of its own**, and the callers are spread over three processes. With clatter, etcd, dragonboat and hashicorp/raft, those

@@ -222,7 +222,8 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 		self := a.wire.Self().Name
 		if _, _, member := a.members.Lookup(self); member || a.metNamesake.Load() || a.wire.Namesake() != nil {
 			return withExit(exitRefused, fmt.Errorf(
-				"the certificate names %s, which a member or another running command uses: give this command a certificate of its own",
+				"the certificate names %s, which a member or another running command uses: "+
+					"give this command a certificate of its own",
 				self))
 		}
 		if slices.ContainsFunc(slices.Collect(a.members.Members()), func(m membership.Member) bool { return m.State != membership.StateFailed }) {

@@ -70,7 +70,8 @@ func sagasSignalCommand(a *app) *cobra.Command {
 func sagasSkipCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "skip SAGA RUN STEP", Short: "Move a run past a step without calling it", Args: cobra.ExactArgs(3),
-		Long: "Move a run past the step at which it is stuck, waits or keeps retrying, as if the call had succeeded. If the run has turned back, this skips the step's Undo.",
+		Long: "Move a run past the step at which it is stuck, waits or keeps retrying, " +
+			"as if the call had succeeded. If the run has turned back, this skips the step's Undo.",
 		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
 			in, name, id, step := saga.Inspect(n), args[0], args[1], args[2]
 			reading, cancel := a.bounded(ctx)
@@ -79,6 +80,7 @@ func sagasSkipCommand(a *app) *cobra.Command {
 			if err != nil {
 				return sagaExit(err)
 			}
+
 			what := "step " + display.Quote(step) + " in run " + display.Quote(id) + " of saga " + display.Quote(name)
 			skip := in.Skip
 			if r.Undo {
@@ -87,6 +89,7 @@ func sagasSkipCommand(a *app) *cobra.Command {
 			if err := a.confirm(ctx, "Skip %s", what); err != nil {
 				return err
 			}
+
 			writing, cancel := a.bounded(ctx)
 			defer cancel()
 			if err := skip(writing, name, id, step); err != nil {

@@ -30,7 +30,8 @@ func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler,
 	var warned throttle.Log
 	limited := ingress.Listen(listener, httpLimits, func() {
 		if warned.Allow("", time.Minute) {
-			log.Warn("the HTTP server closes connections because it has too many, or too many bytes of requests: look for a client that does not close or finish them",
+			log.Warn("the HTTP server closes connections because it has too many, or too many bytes of requests: "+
+				"look for a client that does not close or finish them",
 				"addr", listener.Addr().String(), "max_connections", httpLimits.Conns, "max_request_bytes", httpLimits.Bytes)
 		}
 	})

@@ -107,7 +107,8 @@ func (c voterChange) command(a *app) *cobra.Command {
 			for _, m := range a.doctor(n).Members(raft) {
 				if m.Name == name && m.Note.NonVoter && (c.verb == "promote" || c.verb == "transfer") {
 					return withExit(exitConflict, fmt.Errorf(
-						"%s never votes, because it runs with NonVoter (--non-voter) or its policy denied the vote at its start: "+
+						"%s never votes, because it runs with NonVoter (--non-voter) "+
+							"or its policy denied the vote at its start: "+
 							"choose another node, or change that and restart it", name))
 				}
 				known = append(known, m.Name)

@@ -314,7 +314,10 @@ func (d *Queue) logChange(body []byte) {
 		})
 	} else if others, _ := e.changes(d.Options.Settings, inForce); others != "" {
 		e.Go(func() {
-			e.Log.Info("another process has changed the settings of a queue: to override one, set it in the Config (workqueue.Unlimited lifts a limit; under a policy, a shorter retention needs manage); limits that an operator has overridden stay until they are reset",
+			e.Log.Info("another process has changed the settings of a queue: "+
+				"to override one, set it in the Config "+
+				"(workqueue.Unlimited lifts a limit; under a policy, a shorter retention needs manage); "+
+				"limits that an operator has overridden stay until they are reset",
 				"queue", d.Name, "changes", others)
 		})
 	}

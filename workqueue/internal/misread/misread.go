@@ -18,7 +18,8 @@ const useJSON = "; to have it read by encoding/json alone, wrap the type in api.
 var messages = map[wire.DoubtKind]string{
 	wire.MethodSkipped: " in JSON was read in Go notation, which skips an UnmarshalJSON method" + useJSON,
 	wire.HiddenSet:     ` in JSON was read in Go notation, which has set a field with the tag json:"-"` + useJSON,
-	wire.NoSharedField: " has none of the fields of the handler's type, so the handler gets an empty value; use one queue for each type of task, and check for renamed fields",
+	wire.NoSharedField: " has none of the fields of the handler's type, so the handler gets an empty value; " +
+		"use one queue for each type of task, and check for renamed fields",
 }
 
 // Log writes the warnings of one queue.

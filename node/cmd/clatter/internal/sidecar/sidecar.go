@@ -86,7 +86,8 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 	case err != nil:
 	case !addr.IP.IsLoopback() && (anonymous || s.tls == nil):
 		return nil, fmt.Errorf(
-			"--api %s is not on loopback: use 127.0.0.1, or give --api-tls-cert and --api-tls-key with --api-tls-ca or --api-token-file",
+			"--api %s is not on loopback: "+
+				"use 127.0.0.1, or give --api-tls-cert and --api-tls-key with --api-tls-ca or --api-token-file",
 			display.Quote(f.addr))
 	case hasPolicy && anonymous:
 		return nil, errors.New("a policy needs the names of the API's callers: give --api-token-file or --api-tls-ca")
