@@ -25,7 +25,7 @@ func submatches(t *testing.T, path, pattern string) (all [][]string) {
 func TestEveryLinkOfAFindingLeadsToAPageThatExists(t *testing.T) {
 	t.Parallel()
 	const overview = "assets/pages/overview.js"
-	pages := strings.Split(submatches(t, "assets/app.js", `const pages = .*\(\{(.*)\}\)`)[0][0], ", ")
+	pages := regexp.MustCompile(`\w+`).FindAllString(submatches(t, "assets/app.js", `const pages = .*\(\{([^}]*)\}\)`)[0][0], -1)
 	lists := map[string]string{}
 	for _, pair := range regexp.MustCompile(`(\w+): '(\w+)'`).FindAllStringSubmatch(submatches(t, overview, `const LIST_PAGES = (.*)`)[0][0], -1) {
 		require.Contains(t, pages, pair[2])

@@ -36,7 +36,10 @@ import limiters from './pages/limiters.js';
 import limiter from './pages/limiter.js';
 import events from './pages/events.js';
 
-const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, schedule, shards, shardgroup, sagas, run, transactions, services, service, sites, keys, counters, limiters, limiter, events}));
+const pages = new Map(Object.entries({
+  overview, locks, lock, elections, sessions, queues, queue, task, schedule, shards, shardgroup,
+  sagas, run, transactions, services, service, sites, keys, counters, limiters, limiter, events,
+}));
 const missing = {title: 'Page not found', load: async () => ({}), view: () => empty('Choose a page from the navigation.')};
 const INTERVAL = 1000, MAX_REST = 10_000;
 
@@ -84,7 +87,8 @@ function notices() {
   if (offline) return notice('bad', 'Disconnected.', offline.message, s && ` This page shows the state at ${clock(s.time)}.`);
   if (!s) return null;
   return [
-    !s.quorum && notice('bad', 'No quorum.', `${s.node} is not in touch with a leader, so calls wait. Unless an election ends this within seconds, a majority of the voters is out of reach. This page shows what ${s.node} knows, which may be out of date.`,
+    !s.quorum && notice('bad', 'No quorum.',
+      `${s.node} is not in touch with a leader, so calls wait. Unless an election ends this within seconds, a majority of the voters is out of reach. This page shows what ${s.node} knows, which may be out of date.`,
       s.last_quorum && ` The quorum was last seen at ${clock(s.last_quorum)}.`),
     s.quorum && shown.data?.stale && notice('warn', 'Out of date.', 'The leader did not answer in time. This page shows an older state.'),
     s.disk_full && notice('bad', 'Disk full.', `Writes on ${s.node} wait for space.`),
@@ -126,12 +130,15 @@ function render() {
   patch(document.getElementById('app'),
     h('button.skip', {onclick: () => document.querySelector('h1').focus()}, 'Skip to content'),
     h('aside.sidebar',
-      h('a.brand', {href: href('overview')}, h('img', {src: new URL('icon.svg', import.meta.url).href, alt: ''}), h('span', h('strong', 'clatter'), h('span.note', s?.cluster && `cluster ${s.cluster}`))),
+      h('a.brand', {href: href('overview')},
+        h('img', {src: new URL('icon.svg', import.meta.url).href, alt: ''}),
+        h('span', h('strong', 'clatter'), h('span.note', s?.cluster && `cluster ${s.cluster}`))),
       h('nav', {'aria-label': 'Main'}, [...pages].filter(([, p]) => p.icon).map(([id, p]) =>
         h('a', {href: href(id), 'aria-current': id === (page.parent ?? name) && 'page'}, icon(p.icon), p.title))),
       h('div.settings',
         s && h('p.note', !s.operate && [badge('read-only'), h('br')], `Served by ${s.node}`),
-        h('button', {id: 'pause', onclick: togglePause, 'aria-label': paused ? 'Resume live updates' : 'Pause live updates'}, icon(paused ? 'play' : 'pause'), paused ? 'Paused' : 'Live'),
+        h('button', {id: 'pause', onclick: togglePause, 'aria-label': paused ? 'Resume live updates' : 'Pause live updates'},
+          icon(paused ? 'play' : 'pause'), paused ? 'Paused' : 'Live'),
         h('button', {id: 'theme', onclick: toggleTheme, 'aria-label': 'Switch between light and dark', title: 'Light or dark'}, icon('contrast')))),
     h('main', {'data-page': ready && name},
       h('header.title',

@@ -24,8 +24,11 @@ const unstarted = ['ready', 'scheduled', 'retry', 'waiting'];
 const changes = [
   {label: 'Run', name: 'tasks.run', states: ['scheduled', 'retry'], text: 'Their delay or backoff ends now.'},
   {label: 'Redrive', name: 'tasks.redrive', states: ['dead', 'expired'], text: 'They run again with fresh attempts, even if their deadline has passed.'},
-  {label: 'Cancel', name: 'tasks.cancel', states: [...unstarted, 'running'], danger: true, reason: true, text: 'They do not start again, and running handlers are told to stop.'},
-  {label: 'Delete', name: 'tasks.delete', states: [...unstarted, 'done', 'discarded', 'succeeded', 'dead', 'expired', 'cancelled'], danger: true, text: 'They are deleted for good.'},
+  {label: 'Cancel', name: 'tasks.cancel', states: [...unstarted, 'running'], danger: true, reason: true,
+    text: 'They do not start again, and running handlers are told to stop.'},
+  {label: 'Delete', name: 'tasks.delete',
+    states: [...unstarted, 'done', 'discarded', 'succeeded', 'dead', 'expired', 'cancelled'],
+    danger: true, text: 'They are deleted for good.'},
 ];
 
 const staysDead = 'Tasks past their deadline or with a failed predecessor stay dead.';
@@ -141,8 +144,12 @@ export function taskList(q, listed) {
 
   const note = (listed.newest ?? !oldest) ? 'The newest first' : 'The oldest first';
   return card('Tasks', {note, tools, kind: 'tasks'},
-    tabs('state', [['', 'All'], ['ready', 'Ready', q.ready], ['running', 'Running', q.running], ['scheduled', 'Scheduled', q.scheduled], ['retry', 'Retry', q.retry],
-      ['waiting', 'Waiting', q.waiting], ['succeeded', 'Done', q.done], ['dead', 'Dead letters', q.dead], ['expired', 'Expired', q.expired], ['cancelled', 'Cancelled']]),
+    tabs('state', [
+      ['', 'All'], ['ready', 'Ready', q.ready], ['running', 'Running', q.running],
+      ['scheduled', 'Scheduled', q.scheduled], ['retry', 'Retry', q.retry],
+      ['waiting', 'Waiting', q.waiting], ['succeeded', 'Done', q.done], ['dead', 'Dead letters', q.dead],
+      ['expired', 'Expired', q.expired], ['cancelled', 'Cancelled'],
+    ]),
     searchForm(q),
     (search || edited()) && h('div.outcome', {key: 'outcome'},
       h('div.inline', {role: 'status'},

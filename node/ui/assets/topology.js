@@ -18,11 +18,14 @@ export function topology(nodes) {
   });
   const look = n => n.state !== 'alive' ? n.state : n.fault ? 'unknown' : n.role;
   const all = leader ? [...placed, {...leader, x: cx, y: cy, r: 30}] : placed;
-  return h('svg.topology', {class: crowded && 'crowded', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img', 'aria-label': 'The nodes and their roles, as in the table of nodes'},
+  return h('svg.topology',
+    {class: crowded && 'crowded', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img',
+      'aria-label': 'The nodes and their roles, as in the table of nodes'},
     h('ellipse.orbit', {cx, cy, rx, ry}),
     leader ? placed.filter(n => n.role !== 'client').map(n => h('path.link', {key: n.name, class: look(n), d: `M${cx} ${cy}L${n.x} ${n.y}`}))
       : h('text.vacant', {x: cx, y: cy + 5}, 'no leader'),
-    all.toSorted((a, b) => a.name < b.name ? -1 : 1).map(n => h('g.node', {key: n.name, class: look(n), 'data-node': n.name, transform: `translate(${n.x} ${n.y})`},
+    all.toSorted((a, b) => a.name < b.name ? -1 : 1).map(n => h('g.node',
+      {key: n.name, class: look(n), 'data-node': n.name, transform: `translate(${n.x} ${n.y})`},
       h('title', `${n.name}: ${n.role}, ${n.fault ?? n.state}`),
       n === all.at(-1) && leader && h('circle.halo', {key: 'halo', r: n.r + 7}),
       h('circle.disc', {r: n.r}),

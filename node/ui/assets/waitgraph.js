@@ -27,7 +27,8 @@ export function waitGraph(locks, kind) {
   // edge joins two columns. A waiter's edge carries its place in the queue.
   const edge = (from, y1, to, y2, owner, place) => {
     const x1 = columns[from][0] + columns[from][1], x2 = columns[to][0] - 2, mid = (x1 + x2) / 2;
-    const t = Math.max(0.1, 0.97 - 0.17 * place), ease = t * t * (3 - 2 * t), lx = (1 - t) ** 3 * x1 + 3 * t * (1 - t) * mid + t ** 3 * x2, ly = y1 + (y2 - y1) * ease;
+    const t = Math.max(0.1, 0.97 - 0.17 * place), ease = t * t * (3 - 2 * t),
+      lx = (1 - t) ** 3 * x1 + 3 * t * (1 - t) * mid + t ** 3 * x2, ly = y1 + (y2 - y1) * ease;
     return h('g.edge', {class: `${nodeColor(owner.node)} ${from}`},
       h('path', {d: `M${x1} ${y1}C${mid} ${y1} ${mid} ${y2} ${x2} ${y2}`}),
       h('path.head', {d: `M${x2 + 1} ${y2}l-7 -4v8z`}),
@@ -40,7 +41,8 @@ export function waitGraph(locks, kind) {
       h('title', `${label} ${detail}`), h('rect', {width, height: BOX, rx: color ? BOX / 2 : 7}),
       h('text.name', {x: 14, y: 20.5}, clip(label, length)), details && h('text.detail', {x: width - 13, y: 20.5}, detail));
   };
-  const owners = (column, list) => list.map((o, i) => box(column, y(i, list), o.node, `session ${o.session.length > 5 ? '…' : ''}${o.session.slice(-5)}`, nodeColor(o.node)));
+  const owners = (column, list) => list.map((o, i) =>
+    box(column, y(i, list), o.node, `session ${o.session.length > 5 ? '…' : ''}${o.session.slice(-5)}`, nodeColor(o.node)));
   const index = (list, owner) => list.findIndex(o => o.session === owner.session);
 
   return h('svg.waitgraph', {role: 'group', 'aria-label': 'Who waits for whom', viewBox: `0 0 ${total} ${height}`},

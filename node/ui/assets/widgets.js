@@ -24,7 +24,8 @@ export const nodeColor = name => 'c' + [...name].reduce((sum, c) => (sum * 31 + 
 export const nodeChip = name => name ? h('span.chip', {class: nodeColor(name)}, name) : muted('–');
 
 export const notice = (tone, title, ...text) =>
-  h('div.notice', {key: title, class: tone, role: tone === 'bad' ? 'alert' : 'status'}, icon(tone === 'accent' ? 'info' : 'warning'), h('p', h('strong', title), ' ', text));
+  h('div.notice', {key: title, class: tone, role: tone === 'bad' ? 'alert' : 'status'},
+    icon(tone === 'accent' ? 'info' : 'warning'), h('p', h('strong', title), ' ', text));
 
 // table shows rows. A column is [heading, cell(row, index), class]; a column that is false is left out.
 export function table(rows, columns, {key, none = 'Nothing here.'} = {}) {
@@ -80,7 +81,8 @@ export function search(param, label) {
 }
 
 // facts lists [term, description] pairs, and leaves out those without a description.
-export const facts = pairs => h('dl.facts', pairs.filter(p => p && (p[1] || p[1] === 0)).map(([term, text]) => h('div', {key: term}, h('dt', term), h('dd', text))));
+export const facts = pairs => h('dl.facts', pairs.filter(p => p && (p[1] || p[1] === 0))
+  .map(([term, text]) => h('div', {key: term}, h('dt', term), h('dd', text))));
 
 // stats is a row of figures, each [label, value, detail, tone].
 export const stats = tiles => h('dl.stats', tiles.filter(Boolean).map(([label, value, detail, tone]) =>

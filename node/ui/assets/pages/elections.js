@@ -23,7 +23,10 @@ const historyTable = history => h('details', h('summary', `History: ${plural(his
   ['Epoch', t => mono(t.epoch)],
   ['From', t => clock(t.since)],
   ['Duration', t => seconds(Math.max(end(t) - Date.parse(t.since), 0) / 1000)],
-  ['Outcome', t => [!t.until ? badge('leading', 'good') : t.lost ? badge('lost', 'warn') : badge('ended'), t.missed && muted(` then ${plural(t.missed, 'short term')} between two samples`)]],
+  ['Outcome', t => [
+    !t.until ? badge('leading', 'good') : t.lost ? badge('lost', 'warn') : badge('ended'),
+    t.missed && muted(` then ${plural(t.missed, 'short term')} between two samples`),
+  ]],
 ], {key: t => t.epoch}));
 
 function election(e) {

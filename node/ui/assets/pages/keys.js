@@ -45,9 +45,11 @@ async function loadLevel(id) {
 function branch(level, selected) {
   if (level.error) return h('ul', h('li.note', level.error.message));
   const item = row => row.dir
-    ? [h('button.entry', {'aria-expanded': String(Boolean(row.level)), onclick: () => toggle(row.id)}, icon(row.level ? 'down' : 'right'), icon('folder'), h('span.name', row.name)),
+    ? [h('button.entry', {'aria-expanded': String(Boolean(row.level)), onclick: () => toggle(row.id)},
+        icon(row.level ? 'down' : 'right'), icon('folder'), h('span.name', row.name)),
       row.level && branch(row.level, selected)]
-    : h('a.entry.leaf', {href: hrefWith({id: row.id}), 'aria-current': row.id === selected && 'true'}, icon('key'), h('span.name', row.name), muted(bytes(row.bytes)));
+    : h('a.entry.leaf', {href: hrefWith({id: row.id}), 'aria-current': row.id === selected && 'true'},
+      icon('key'), h('span.name', row.name), muted(bytes(row.bytes)));
   return h('ul', level.rows?.map(row => h('li', {key: row.id}, item(row))),
     (cursors.get(level.id) || level.next) && h('li.inline',
       cursors.get(level.id) && h('button', {key: 'first', onclick: () => turn(level.id, '')}, 'First keys'),

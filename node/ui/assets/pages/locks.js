@@ -11,7 +11,12 @@ export const revoke = l => l.holding > 0 && action('Revoke', 'lock.revoke', {nam
   text: 'Whoever holds the lock when you confirm is asked to release it, and its context ends a second later. The lock passes on when it is released or its lease ends.',
 });
 
-export const ownerFlags = o => [o.reading && badge('read'), o.retained && badge('retained'), o.permits > 0 && badge(`× ${o.permits}`), o.ending && badge('revoked', 'warn')];
+export const ownerFlags = o => [
+  o.reading && badge('read'),
+  o.retained && badge('retained'),
+  o.permits > 0 && badge(`× ${o.permits}`),
+  o.ending && badge('revoked', 'warn'),
+];
 
 // inOrder lists the first of those who wait, with their places.
 export const inOrder = (owners, total) => !total ? muted('–') : h('ol.order',
@@ -20,7 +25,8 @@ export const inOrder = (owners, total) => !total ? muted('–') : h('ol.order',
 function holders(l) {
   if (!l.holding) return muted(l.delay_ns ? `lock delay, ${nanos(l.delay_ns)} left` : 'free');
   const shown = l.holders.slice(0, 3);
-  return h('div.inline', shown.map(o => [nodeChip(o.node), l.holding === 1 && muted(o.label), ownerFlags(o)]), l.holding > 3 && muted(`+${count(l.holding - 3)}`));
+  return h('div.inline', shown.map(o => [nodeChip(o.node), l.holding === 1 && muted(o.label), ownerFlags(o)]),
+    l.holding > 3 && muted(`+${count(l.holding - 3)}`));
 }
 
 const SHARD_PREFIX = 'clatter.shard/';

@@ -19,7 +19,9 @@ function nodesOf({raft, members, doctor}) {
   for (const m of members.rows ?? []) byName.set(m.name, m);
   const faults = new Map(Object.entries(doctor.faults ?? {})), delays = new Map(Object.entries(doctor.scheduling_delays_ns ?? {}));
   const role = name => name === raft.leader ? 'leader' : voters.includes(name) ? 'voter' : standbys.includes(name) ? 'standby' : 'client';
-  return [...byName.values()].map(n => ({...n, role: role(n.name), fault: faults.get(n.name), delay: delays.get(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+  return [...byName.values()]
+    .map(n => ({...n, role: role(n.name), fault: faults.get(n.name), delay: delays.get(n.name)}))
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
 }
 
 /**
@@ -49,7 +51,8 @@ function figures(data, nodes) {
   const voters = raft.voters?.length ?? 0, living = alive.filter(n => raft.voters?.includes(n.name)).length;
   return stats([
     ['Raft leader', raft.leader || 'none', `term ${raft.term}, cluster version ${raft.cluster_version || 'unknown'}`, !raft.leader && 'bad'],
-    ['Voters alive', `${living} of ${voters}`, voters ? `a quorum is ${Math.floor(voters / 2) + 1}` : 'not bootstrapped', !state.status.quorum ? 'bad' : (living < voters || alive.some(n => n.fault)) && 'warn'],
+    ['Voters alive', `${living} of ${voters}`, voters ? `a quorum is ${Math.floor(voters / 2) + 1}` : 'not bootstrapped',
+      !state.status.quorum ? 'bad' : (living < voters || alive.some(n => n.fault)) && 'warn'],
     ['Nodes alive', count(alive.length), failed ? `${count(failed)} failed` : plural(raft.standbys?.length ?? 0, 'standby'), failed > 0 && 'warn'],
     ['Locks in use', h('a', {href: href('locks')}, count(data.locks)), plural(data.sessions, 'session')],
     ['Durable queues', h('a', {href: href('queues')}, count(data.queues)), 'in the cluster'],
@@ -117,11 +120,18 @@ function nodeActions(n) {
   const args = {node: n.name};
   if (n.role === 'client' || n.fault === 'refused') return null;
   if (n.state !== 'alive') {
-    return action('Remove', 'raft.remove', args, {danger: true, title: `Remove ${n.name} from Raft?`, text: 'A standby takes its vote, if there is one. If the node comes back, it joins as a new member.'});
+    return action('Remove', 'raft.remove', args, {
+      danger: true, title: `Remove ${n.name} from Raft?`,
+      text: 'A standby takes its vote, if there is one. If the node comes back, it joins as a new member.',
+    });
   }
-  if (n.role === 'standby') return !n.fault && action('Promote', 'raft.promote', args, {title: `Promote ${n.name} to voter?`, text: 'If the cluster has all its voters, one of them becomes a standby.'});
+  if (n.role === 'standby') return !n.fault && action('Promote', 'raft.promote', args, {
+    title: `Promote ${n.name} to voter?`,
+    text: 'If the cluster has all its voters, one of them becomes a standby.',
+  });
   return [
-    n.role === 'voter' && !n.fault && action('Make leader', 'raft.transfer', args, {title: `Make ${n.name} the Raft leader?`, text: 'Calls pause briefly during the transfer.'}),
+    n.role === 'voter' && !n.fault && action('Make leader', 'raft.transfer', args,
+      {title: `Make ${n.name} the Raft leader?`, text: 'Calls pause briefly during the transfer.'}),
     action('Demote', 'raft.demote', args, {title: `Demote ${n.name} to standby?`, text: 'A standby takes its vote.'}),
   ];
 }
@@ -167,7 +177,8 @@ export default {
   load: () => get('overview'),
   view(data, params) {
     const nodes = nodesOf(data), {cluster, local} = charts(data.points);
-    const member = data.members.total > nodes.length || nodes.some(n => n.name === state.status.node); // the node of `clatter ui` is none, and its calls are the dashboard's
+    // The node of `clatter ui` is not a member, and its calls are the dashboard's.
+    const member = data.members.total > nodes.length || nodes.some(n => n.name === state.status.node);
     return [
       figures(data, nodes),
       findings(data.doctor),

@@ -49,9 +49,13 @@ const limitTools = q => [
   action('Change limits', 'queue.override', {name: q.name}, {
     title: `Override the limits of ${q.name}`,
     text: 'They apply at once and outlast restarts and deploys, until you reset them. An empty field stays as it is, and "unlimited" lifts a limit.',
-    fields: [['concurrency', 'Concurrency'], ['concurrency_per_key', 'Concurrency per fair key'], ['rate', 'Rate', 'such as 10/s or 100/5m'], ['burst', 'Burst of the rate']],
+    fields: [
+      ['concurrency', 'Concurrency'], ['concurrency_per_key', 'Concurrency per fair key'],
+      ['rate', 'Rate', 'such as 10/s or 100/5m'], ['burst', 'Burst of the rate'],
+    ],
   }),
-  q.settings.overridden && action('Reset', 'queue.reset', {name: q.name}, {title: `Reset the limits of ${q.name}?`, text: 'The values that the programs configure apply again.'}),
+  q.settings.overridden && action('Reset', 'queue.reset', {name: q.name},
+    {title: `Reset the limits of ${q.name}?`, text: 'The values that the programs configure apply again.'}),
 ];
 
 const groupList = q => card('Groups', {note: `${count(q.groups)} unfinished, the oldest first`}, table(q.finals, [

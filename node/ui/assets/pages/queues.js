@@ -14,7 +14,10 @@ function scheduleActions(s) {
   return [
     action('Run now', 'schedule.run', args, {title: `Run schedule ${s.name} now?`, text: 'This submits one extra task. The regular ticks are not affected.'}),
     s.paused ? action('Resume', 'schedule.resume', args) : action('Pause', 'schedule.pause', args),
-    action('Remove', 'schedule.remove', args, {danger: true, title: `Remove schedule ${s.name}?`, text: 'It creates no more tasks until a node registers it again.'}),
+    action('Remove', 'schedule.remove', args, {
+      danger: true, title: `Remove schedule ${s.name}?`,
+      text: 'It creates no more tasks until a node registers it again.',
+    }),
   ];
 }
 
@@ -40,7 +43,9 @@ function queueTable(rows, durable, none) {
     ['Ready', q => trend(q, {of: p => p.ready, color: 'c2'}, number(q.ready))],
     ['Succeeded', q => trend(q, {of: p => p.succeeded, color: 'c1'}, rate(q) == null ? muted('–') : [compact(rate(q)), muted('/s')])],
     ['Running', q => number(q.running), 'num'],
-    ['Later', q => h('span', {title: `${count(q.scheduled)} scheduled, ${count(q.retry)} to retry, ${count(q.waiting)} waiting for others`}, number(q.scheduled + q.retry + q.waiting)), 'num'],
+    ['Later', q => h('span',
+      {title: `${count(q.scheduled)} scheduled, ${count(q.retry)} to retry, ${count(q.waiting)} waiting for others`},
+      number(q.scheduled + q.retry + q.waiting)), 'num'],
     ['Dead', q => q.dead && durable ? h('a.badge.bad', {href: href('queue', {name: q.name, state: 'dead'})}, count(q.dead)) : number(q.dead), 'num'],
     ['Oldest ready', q => q.oldest_ns ? nanos(q.oldest_ns) : muted('–'), 'num'],
     durable && actionColumn(pauseOrResume),

@@ -19,7 +19,8 @@ export function runActions(run) {
     run.status === 'stuck' && action('Redrive', 'saga.redrive', args),
     run.awaits_signal && action('Signal', 'saga.signal', {...args, step: run.step},
       {title: `Signal step ${run.step} of run ${run.id}?`, text: 'A step takes only one signal.', fields: [['signal', 'Value (optional)', '']]}),
-    run.can_abort && action('Abort', 'saga.abort', args, {danger: true, reason: true, title: `Abort run ${run.id}?`, text: 'Its steps are undone in reverse order.'}),
+    run.can_abort && action('Abort', 'saga.abort', args,
+      {danger: true, reason: true, title: `Abort run ${run.id}?`, text: 'Its steps are undone in reverse order.'}),
   ];
 }
 
@@ -45,7 +46,8 @@ export default {
       ['Saga', h('a', {href: href('sagas', {name: run.saga})}, run.saga)], ['Status', statusBadge(run)],
       ['Waits for', run.awaits_signal && 'A signal'], ['Wait ends', run.waits_until && when(run.waits_until)],
       ['Deadline', run.deadline && when(run.deadline)], ['Skipped', run.skipped?.join(', ')],
-      ['Point of no return', run.final], ['Failed attempts', run.failures], ['Started', when(run.started)], ['Updated', when(run.updated)], ['Error', run.error],
+      ['Point of no return', run.final], ['Failed attempts', run.failures],
+      ['Started', when(run.started)], ['Updated', when(run.updated)], ['Error', run.error],
     ])),
     card('State', {}, stored(run.state)),
   ],

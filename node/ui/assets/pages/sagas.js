@@ -10,7 +10,9 @@ function sagaTable({rows, next}, selected, from, id) {
   return card('Sagas', {}, table(rows, [
     ['Saga', s => h('a.name', {href: href('sagas', {name: s.name, from, id}), 'aria-current': s.name === selected && 'true'}, s.name)],
     ['Active runs', s => number(s.active), 'num'],
-    ['Stuck', s => s.stuck ? h('a.badge.bad', {href: href('sagas', {name: s.name, status: 'stuck', from})}, count(s.stuck), s.more_stuck && '+') : number(0), 'num'],
+    ['Stuck', s => s.stuck
+      ? h('a.badge.bad', {href: href('sagas', {name: s.name, status: 'stuck', from})}, count(s.stuck), s.more_stuck && '+')
+      : number(0), 'num'],
     ['Workers', s => s.workers || !s.active ? number(s.workers) : badge('none', 'warn'), 'num'],
     actionColumn(s => [s.stuck > 0 && action('Redrive all', 'runs.redrive', {name: s.name},
       {title: `Redrive all stuck runs of ${s.name}?`, text: 'Each continues in the direction that it had.'})]),

@@ -5,7 +5,8 @@ import {actionColumn, badge, card, mono, muted, nodeChip, number, pager, search,
 import {tones} from './shards.js';
 
 const nodeActions = name => n => n.state === 'drained' ? action('Undrain', 'shards.undrain', {name, node: n.name}) :
-  action('Drain', 'shards.drain', {name, node: n.name}, {title: `Drain ${n.name}?`, text: 'Its shards move to other nodes, and it gets none until you undrain it.'});
+  action('Drain', 'shards.drain', {name, node: n.name},
+    {title: `Drain ${n.name}?`, text: 'Its shards move to other nodes, and it gets none until you undrain it.'});
 
 const shardActions = name => s => s.pin ? action('Unpin', 'shard.unpin', {name, id: s.name}) : [
   action('Move', 'shard.move', {name, id: s.name}, {title: `Move ${s.name}?`, text: 'Another shard may move in exchange.', fields: [['node', 'To node', '']]}),

@@ -10,7 +10,10 @@ function reach(s) {
   return s.reachable ? badge('reachable', 'good') : badge('unreachable', 'bad');
 }
 
-const freshness = m => m.refused ? badge('refuses its source', 'bad') : !m.synced ? badge('incomplete', 'warn') : m.stale ? badge('stale', 'bad') : badge('current', 'good');
+const freshness = m => m.refused ? badge('refuses its source', 'bad')
+  : !m.synced ? badge('incomplete', 'warn')
+  : m.stale ? badge('stale', 'bad')
+  : badge('current', 'good');
 
 export default {
   title: 'Sites',

@@ -8,7 +8,9 @@ import {badge, card, facts, meter, mono, muted, nodeChip, notice, stored, table,
 const tones = {running: 'accent', done: 'good', dead: 'bad', retry: 'warn', skipped: 'warn'};
 export const stateBadge = state => badge(state, tones[state]);
 
-export const groupProgress = m => h('div.inline', meter(m.total - m.pending, m.total, 'Members that have ended'), `${count(m.total - m.pending)} of ${count(m.total)}`,
+export const groupProgress = m => h('div.inline',
+  meter(m.total - m.pending, m.total, 'Members that have ended'),
+  `${count(m.total - m.pending)} of ${count(m.total)}`,
   m.dead > 0 && badge(`${count(m.dead)} dead`, 'bad'), m.cancelled > 0 && badge(`${count(m.cancelled)} cancelled`), !m.closed && badge('open'));
 
 /** @param {{done: number, total: number, note?: string}} p */
@@ -36,7 +38,10 @@ export function taskActions(t) {
   return [
     ['scheduled', 'retry'].includes(t.state) && action('Run now', 'task.run', args),
     t.state === 'waiting' && t.members?.closed === false && action('Close group', 'group.close', args,
-      {title: `Close group ${t.id}?`, text: 'Its final task runs as soon as all members have ended. A program that is still adding members may then be refused.'}),
+      {
+        title: `Close group ${t.id}?`,
+        text: 'Its final task runs as soon as all members have ended. A program that is still adding members may then be refused.',
+      }),
     t.state === 'dead' && action('Redrive', 'task.redrive', args),
     ['ready', 'scheduled', 'retry', 'waiting', 'running'].includes(t.state) && action('Cancel', 'task.cancel', args,
       {danger: true, reason: true, title: `Cancel task ${t.id}?`, text: 'It does not start again. If it is running, the context of its handler ends.'}),
@@ -67,7 +72,10 @@ export default {
       ['Progress', t.progress && taskProgress(t.progress)],
       ['Last error', t.err],
     ])),
-    h('div.split.top', card('Payload', {}, stored(t.payload, 'None. A payload is kept while the task is unfinished or dead, and afterwards only with Config.KeepPayloads.')), card('Result', {}, stored(t.result, 'None.'))),
+    h('div.split.top',
+      card('Payload', {}, stored(t.payload,
+        'None. A payload is kept while the task is unfinished or dead, and afterwards only with Config.KeepPayloads.')),
+      card('Result', {}, stored(t.result, 'None.'))),
     t.failures && card('Failed attempts', {note: 'The last five'}, table(t.failures, [
       ['Attempt', f => f.attempt], ['When', f => when(f.at)], ['Node', f => nodeChip(f.node)], ['Error', f => f.err ?? muted('hidden'), 'wide'],
     ])),
