@@ -88,7 +88,9 @@ function notices() {
   if (!s) return null;
   return [
     !s.quorum && notice('bad', 'No quorum.',
-      `${s.node} is not in touch with a leader, so calls wait. Unless an election ends this within seconds, a majority of the voters is out of reach. This page shows what ${s.node} knows, which may be out of date.`,
+      `${s.node} is not in touch with a leader, so calls wait. ` +
+        'Unless an election ends this within seconds, a majority of the voters is out of reach. ' +
+        `This page shows what ${s.node} knows, which may be out of date.`,
       s.last_quorum && ` The quorum was last seen at ${clock(s.last_quorum)}.`),
     s.quorum && shown.data?.stale && notice('warn', 'Out of date.', 'The leader did not answer in time. This page shows an older state.'),
     s.disk_full && notice('bad', 'Disk full.', `Writes on ${s.node} wait for space.`),

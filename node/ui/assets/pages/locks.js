@@ -8,7 +8,8 @@ import {actionColumn, badge, card, mono, muted, nodeChip, pager, search, table, 
 
 export const revoke = l => l.holding > 0 && action('Revoke', 'lock.revoke', {name: l.name}, {
   danger: true, reason: true, title: `Revoke ${l.name}?`,
-  text: 'Whoever holds the lock when you confirm is asked to release it, and its context ends a second later. The lock passes on when it is released or its lease ends.',
+  text: 'Whoever holds the lock when you confirm is asked to release it, and its context ends a second later. ' +
+    'The lock passes on when it is released or its lease ends.',
 });
 
 export const ownerFlags = o => [
