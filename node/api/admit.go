@@ -138,6 +138,7 @@ func (in *inbound) admit() error {
 		in.release()
 	}
 
+	// The message may no longer have the length that the client sent.
 	if len(envelope) == envelopeBytes {
 		binary.BigEndian.PutUint32(envelope[1:], uint32(len(message)))
 	}

@@ -111,6 +111,7 @@ func (s *callerSession) begin(ctx context.Context, req request) (*grantEntry, gr
 			return nil, nil, refuse(consensus.ErrUnknown, "an earlier request with this request_id is still waiting")
 		}
 
+		// The earlier copy needs the lock to record its outcome. The loop then looks the entry up again.
 		s.mu.Unlock()
 		select {
 		case <-e.decided:

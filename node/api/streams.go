@@ -57,6 +57,7 @@ func forwardLatest[T, Res any](ctx context.Context, watch func(context.Context) 
 // A node that is cut off thus falls silent instead of vouching for an old leader.
 func forwardLeaders(ctx context.Context, e *election.Election, send func(*pb.Leader) error) error {
 	var observer sync.WaitGroup
+	// Deferred before cancel, so that it runs after it: the observer stops only when ctx ends.
 	defer observer.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -156,6 +156,7 @@ func (p *prober) delay() (late lag.Late) {
 }
 
 func (p *prober) probeWithin(life context.Context, limit time.Duration) string {
+	// A probe that ignores its context is not started again, or its goroutines would pile up.
 	if p.running != nil {
 		select {
 		case <-p.running: // too late to count
@@ -172,6 +173,7 @@ func (p *prober) probeWithin(life context.Context, limit time.Duration) string {
 	result := make(chan string, 1)
 	p.running = result
 	go func() {
+		// This reason remains only if the probe calls runtime.Goexit.
 		reason := "the probe ended its goroutine"
 		defer func() {
 			if v := recover(); v != nil {
@@ -181,6 +183,7 @@ func (p *prober) probeWithin(life context.Context, limit time.Duration) string {
 		}()
 
 		if err := p.Probe(ctx); err != nil {
+			// An empty reason would count as success.
 			reason = cmp.Or(err.Error(), "the probe failed")
 		} else {
 			reason = ""

@@ -159,6 +159,7 @@ func normalAddr(field, addr, ownIP string) (string, error) {
 	default:
 		host = strings.TrimSuffix(strings.ToLower(host), ".")
 		notLabel := func(s string) bool { return !isLabel(s, "_") }
+		// A host of only digits and dots is a malformed IPv4 address, although its labels are valid.
 		if len(host) > 253 || slices.ContainsFunc(strings.Split(host, "."), notLabel) || strings.Trim(host, "0123456789.") == "" {
 			return bad("the host is neither an IP address nor a DNS name")
 		}

@@ -171,6 +171,7 @@ func (c *Catalog) watch(t *table, changes func(func(kv.Change, error) bool), loa
 			initial = nil
 			loaded()
 			t.outdated.Notify()
+		// The instance may not have deregistered, so its entry lingers instead of going at once.
 		case change.Kind == kv.Delete && (change.Expired || change.Resynced):
 			t.markAbsent(key, change.Expired)
 			t.outdated.Notify()
@@ -288,6 +289,7 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[key]
 		s.values[key] = e.value
+		// A drain is listed by itself only if there is no instance at its address to show it.
 		if e.Node == drainNode && registered[e.Addr] {
 			continue
 		}

@@ -125,9 +125,11 @@ func (x *executor) handle(f frame) error {
 		if j != nil {
 			return invalid("request %d is already under way", f.id)
 		}
+		// This ends the whole stream, so that the caller moves to another gateway.
 		if err := x.g.lacksPolicy(); err != nil {
 			return err
 		}
+		// The body is valid only until the next frame is read, and the request runs in the background.
 		f.body = bytes.Clone(f.body)
 		if err := x.start(f); err != nil {
 			x.fail(f.id, err)
@@ -305,6 +307,7 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 		return nil
 	}
 
+	// Each stream has some reads of its own, so that other callers cannot starve it by using up the shared ones.
 	pool := x.own
 	select {
 	case x.own <- struct{}{}:

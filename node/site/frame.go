@@ -252,6 +252,7 @@ func (o *outbox) run(ctx context.Context, c conn) {
 			last = true
 		}
 
+		// The buffers are reused, so one burst would otherwise pin its memory for the life of the stream.
 		if cap(batch) > 64<<10 {
 			batch = nil
 		}

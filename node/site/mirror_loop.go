@@ -113,6 +113,7 @@ func (g *gateway) answerLoop(ctx context.Context, _ transport.Peer, req []byte) 
 		return feeds
 	})
 
+	// A loop that was found is certain, but finding none proves nothing if a site did not answer.
 	if loop == nil && incomplete != nil {
 		return nil, incomplete
 	}

@@ -93,6 +93,7 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 
 		equal := bytes.Equal(theirs.Value, e.Value)
 		d.evidence.inBoth(key, theirs, equal)
+		// A value that shrinks frees capacity, so it goes with the deletions. Other changes follow below.
 		if len(theirs.Value) < len(e.Value) {
 			d.add(edit{key: key, value: theirs.Value})
 			delete(source, key)

@@ -131,6 +131,7 @@ func (x *executor) route(id command.SessionID) error {
 		return fmt.Errorf("%w: %s has %d sessions at site %s, which is the limit", consensus.ErrOverloaded, x.caller, maxSessions, x.g.cfg.Site)
 	}
 
+	// The nil entry reserves the route while the session's owner is looked up in the background.
 	x.routes[id] = nil
 	tell := func(e command.Event) {
 		if !x.out.push(frame{kind: frameEvent, body: command.Encode(&e)}) {
@@ -153,6 +154,7 @@ func (x *executor) route(id command.SessionID) error {
 
 		x.mu.Lock()
 		defer x.mu.Unlock()
+		// The caller may have removed the route during the lookup, or removed it and asked for it again.
 		if stop, wanted := x.routes[id]; wanted && stop == nil {
 			x.routes[id] = x.cluster.Route(id, tell)
 			tell(command.Event{Kind: consensus.EventResync, Session: id})

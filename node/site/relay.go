@@ -190,6 +190,7 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 				return err
 			}
 			if err := g.authorize(ctx, site, version, &f); err != nil {
+				// Only this request fails: the refusal goes back to the caller, and the stream stays open.
 				f, _ = failure(f.id, err)
 				to = down
 			} else {

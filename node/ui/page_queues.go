@@ -209,6 +209,7 @@ func matrixOf(rows []workqueue.Steals, self string) matrix {
 		delete(activity, self)
 	}
 
+	// The busiest nodes are chosen, with ties broken by name so that the choice is the same on each refresh.
 	names := slices.Sorted(maps.Keys(activity))
 	slices.SortStableFunc(names, func(a, b string) int { return activity[b] - activity[a] })
 	m := matrix{Nodes: first(names, matrixNodes), Omitted: max(0, len(names)-matrixNodes)}

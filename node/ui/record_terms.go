@@ -55,6 +55,7 @@ func (l *termLog) observe(e election.Info) {
 	}
 
 	if last != nil && last.Until.IsZero() && (e.Leader == "" || e.Epoch != last.Epoch) {
+		// Several terms may have ended between two samples. This one is known to be lost only if all were.
 		last.Until, last.Lost = time.Now(), lost > 0 && lost >= ended
 		if e.Leader != "" && e.Since.Before(last.Until) && e.Since.After(last.Since) {
 			last.Until = e.Since
@@ -70,6 +71,7 @@ func (l *termLog) observe(e election.Info) {
 
 	if e.Leader != "" && (last == nil || e.Epoch != last.Epoch) {
 		h.terms = appendBounded(h.terms, term{Leader: e.Leader, Epoch: e.Epoch, Since: e.Since}, maxTerms)
+		// The first sample shows a leader, but not a change of leader.
 		if h.known {
 			l.events.add("election", levelInfo, "%s leads election %s with epoch %d", e.Leader, e.Name, e.Epoch)
 		}

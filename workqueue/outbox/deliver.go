@@ -40,6 +40,7 @@ func refusedWith(err error, kinds []error) bool {
 // deliver submits rows in their order. It halves a refused batch until it has the row at fault, and
 // then parks that row. If the row has to wait or cannot be parked, it blocks its queue and adds that to skip.
 func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) error {
+	// Later rows of a blocked queue must not overtake the row that blocks it.
 	if len(skip) > 0 {
 		rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool { return skip[x.queue] })
 	}
@@ -53,6 +54,7 @@ func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) e
 		r.health.relayed.Add(int64(len(rows)))
 		return r.settle(ctx, next)
 
+	// Halving would not help: the batch may have been applied, or the failure says nothing about a row.
 	case errors.Is(err, consensus.ErrUnknown), refusedWith(err, general) && !refusedWith(err, permanent) && !refusedWith(err, temporary):
 		return err
 

@@ -30,6 +30,7 @@ var errSilent = fmt.Errorf("the database has not answered for %v, or its pool ha
 func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, error)) (none T, _ error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, statementTimeout, errSilent)
 	defer cancel()
+	// The select below may choose a free place although ctx has ended.
 	if ctx.Err() != nil {
 		return none, context.Cause(ctx)
 	}
@@ -47,6 +48,7 @@ func bounded[T any](ctx context.Context, t *table, fn func(context.Context) (T, 
 	done := make(chan struct{})
 	go func() {
 		result, err = fn(statement)
+		// Freed here and not by the caller, so that an abandoned statement keeps its place until it returns.
 		<-t.running
 		close(done)
 	}()

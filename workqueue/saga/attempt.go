@@ -88,6 +88,7 @@ func (step Step[T]) await(r *record, state T, now time.Time, ahead time.Duration
 				r.giveUp(&failure{kind: permanent, text: clip("Until "+err.Error(), maxText)})
 				return move{changed: true}
 			}
+			// An early signal was stored before the due time was known, so only now can it turn out to be too late.
 			if at, early := p.Arrived[step.Name]; early && reached(p.Due, time.Unix(0, at)) {
 				delete(p.Signals, step.Name)
 			}
@@ -95,6 +96,7 @@ func (step Step[T]) await(r *record, state T, now time.Time, ahead time.Duration
 		delete(p.Arrived, step.Name)
 	}
 
+	// The end of this wait fails the run, so a local clock that is ahead must not end it early.
 	if step.Signal == SignalRequired {
 		now = now.Add(-ahead)
 	}
@@ -120,6 +122,7 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 		c.Signal, c.Signaled = r.plan.Signals[step.Name]
 	}
 
+	// countCall needs the rows of other steps to tell that the run was undone or completed before.
 	if step.Undo == nil && r.At > 0 {
 		calling = context.WithValue(calling, earlierKey{c.Key}, otherSteps{s.store.name, r.id, r.Steps[:r.At]})
 	}

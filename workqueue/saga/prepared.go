@@ -79,6 +79,7 @@ func (s *store) startIn(tx *kv.Tx, r *record, carry string) error {
 			return err
 		}
 
+		// A start with the same state is a repeat, and succeeds without a second run.
 		earlier, err := decodeRecord(r.id, e.Value, e.Rev)
 		if err == nil && !bytes.Equal(earlier.Input, r.Input) {
 			return errOtherState

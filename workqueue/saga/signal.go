@@ -82,6 +82,7 @@ func (s *store) signal(ctx context.Context, id, step, value string, wait knownWa
 
 		now := time.Now()
 		switch earlier, sent := r.plan.Signals[step]; {
+		// This comes first, so that a sender's retry succeeds even after the run has moved on.
 		case sent && earlier == value:
 			return nil
 		case sent:
@@ -97,6 +98,7 @@ func (s *store) signal(ctx context.Context, id, step, value string, wait knownWa
 		}
 
 		r.addSignal(i, value, now)
+		// The signal of a later step is read when the run gets there, so no worker has to be woken.
 		if i != r.At || r.Stuck {
 			return s.save(ctx, r)
 		}

@@ -82,6 +82,7 @@ func countCall(ctx context.Context, tx *sql.Tx, table string, c Call) (run bool,
 	}
 
 	if c.Undo {
+		// An Undo without a Do has nothing to revert. Its count stays, and refuses a Do that arrives late.
 		if undos > 1 || dos == 0 {
 			return false, nil
 		}

@@ -87,6 +87,7 @@ func (s *store) sweep(ctx context.Context, q *workqueue.Queue[ticket]) error {
 
 	for t, dead := range orphans {
 		err := s.update(ctx, t.ID, func(r *record) error {
+			// The run may have ended or got a new task since the records were read.
 			if r.finished() || r.Stuck || r.Ticket != t.Ticket {
 				return nil
 			}

@@ -62,6 +62,7 @@ func (g *Group) define(ctx context.Context, shards []Definition, replace bool) e
 	}
 	s = g.catchUp(ctx, s.specRev)
 
+	// Check the whole list first, because it is stored in several transactions.
 	existing, added := s.definitions(), map[string]bool{}
 	for _, d := range shards {
 		if s.has(d.Name) {
@@ -178,6 +179,7 @@ func (g *Group) resize(ctx context.Context, count int) error {
 		if err == nil && old == 0 {
 			return invalid("its shards are named: add or remove them instead")
 		}
+		// Without this, the Group could take its own new count for a conflict with its Config; see agree.
 		if old == g.cfg.Count {
 			g.agreed.Store(true)
 		}

@@ -59,6 +59,7 @@ func (x *exchange) serve(w http.ResponseWriter, r *http.Request, next http.Handl
 	}
 
 	interrupted := func() bool {
+		// This runs last, so that a write that waits for the client does not hold up the shard.
 		defer x.writes.Wait()
 		defer c.release(x)
 		defer x.finish()
@@ -182,6 +183,7 @@ func (x *exchange) do(count *int, running *sync.WaitGroup, op func() (int, error
 		return op()
 	}
 
+	// Without deadlines nothing can interrupt op, so it gets a goroutine that can be left behind.
 	var n int
 	var err error
 	panicked := make(chan any, 1)

@@ -133,6 +133,7 @@ func (h *router) awaitOwner(r *http.Request, key string, waiting func(*state)) (
 		shard := g.shardOf(s, key)
 		var started <-chan struct{}
 		if w := g.worker.Load(); w != nil {
+			// Subscribe before looking, so that a call that starts in between is not missed.
 			started = w.started.next()
 			if c := w.callOf(shard); c != nil && c.shard.Owns(key) {
 				if x := c.admit(); x != nil {
@@ -150,6 +151,7 @@ func (h *router) awaitOwner(r *http.Request, key string, waiting func(*state)) (
 				return destination{}, err
 			}
 		case owner.Node == "" || owner.Local:
+		// A request is forwarded only once, so that nodes with different views cannot pass it in a circle.
 		case mark != "":
 			return destination{}, ErrMoved
 		default:

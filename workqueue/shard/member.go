@@ -29,6 +29,7 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 		m.Leaving, m.Draining = w.active.Err() != nil, w.draining.Load() > 0
 		m.Troubles, m.Overdue = w.worstTroubles()
 
+		// An unchanged record is written again if the view shows that it has disappeared.
 		if record := encode(m); !bytes.Equal(record, stored) || (s.members[w.host.Name()] == nil && s.err == nil) {
 			rev, err := w.store.Put(ctx, memberDir+w.host.Name(), record, kv.Ephemeral(sess))
 			if err != nil {
@@ -37,6 +38,7 @@ func (w *worker) announce(ctx context.Context, sess *session.Session) {
 			}
 
 			stored = record
+			// Otherwise the next round could miss the record in the view, and write it again.
 			w.catchUp(ctx, rev)
 			select { // troubles come in bursts
 			case <-time.After(retryPause):

@@ -119,6 +119,7 @@ func (r *runner) supervise(ctx context.Context, s *Shard) {
 		if err == nil || time.Since(began) >= healthyRun {
 			failures, r.streak = 0, 0
 		}
+		// The streak includes the failures of earlier owners, so moving a shard does not reset its backoff.
 		pause := w.cfg.Backoff << r.streak
 		var t trouble
 		if err != nil {

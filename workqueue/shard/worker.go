@@ -260,6 +260,7 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 			}
 		}
 
+		// The page is not marked as reconciled, so that a later call still starts its missing runners.
 		if !start {
 			continue
 		}

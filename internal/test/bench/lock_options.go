@@ -48,6 +48,7 @@ func retainedLock(ctx context.Context, b *bench) error {
 	}
 
 	for end := time.Now().Add(b.Settings.Time); len(free) == 0 || time.Now().Before(end); {
+		// The first wait takes the retained lock away from the other node, so the second finds it free.
 		if err := errors.Join(retake(ctx, 0, 0), wait(&retained), wait(&free)); err != nil {
 			return err
 		}

@@ -105,6 +105,7 @@ func (a *app) readInput(ctx context.Context, what string, arg []string, file str
 		}
 
 		var err error
+		// The extra byte tells input that is too large from input of exactly the limit.
 		data, err = io.ReadAll(io.LimitReader(in, int64(limit)+1))
 		read <- err
 	}()
@@ -118,6 +119,7 @@ func (a *app) readInput(ctx context.Context, what string, arg []string, file str
 			return nil, usageErrorf("read the %s: %w", what, err)
 		case len(data) > limit:
 			return nil, usageErrorf("the %s is larger than %d MiB", what, limit>>20)
+		// In a script, a forgotten argument looks like empty input, and must not become an empty value.
 		case implicit && len(data) == 0:
 			return nil, missing
 		}

@@ -205,6 +205,7 @@ func (a *app) restoreBackup(ctx context.Context, path string, keys node.BackupCo
 		return err
 	}
 
+	// The time limit begins only now, so that the wait for the user's answer does not count.
 	ctx, cancel := a.boundedBy(ctx, transferWait)
 	defer cancel()
 	bar := a.newProgress()

@@ -80,6 +80,7 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 	if err := publishFile(temp.Name(), path, replace); err != nil {
 		return 0, err
 	}
+	// The backup is complete and has its name, so this failure is only a warning.
 	if err := vfs.OS().SyncDir(filepath.Dir(path)); err != nil {
 		w.progress.end()
 		a.warn("%s may not survive a power loss: %v", path, err)

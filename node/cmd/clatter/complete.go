@@ -32,6 +32,7 @@ func (a *app) completeArgs(first, rest nameSource) cobra.CompletionFunc {
 		if len(args) > 0 {
 			source = rest
 		}
+		// After the name comes the command line of a program, which the shell completes.
 		if len(args) > 0 && cmd.GroupID == groupRun {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
@@ -52,6 +53,7 @@ func (a *app) completeArgs(first, rest nameSource) cobra.CompletionFunc {
 				names = append(names, name)
 			}
 		}
+		// A name that ends in a slash is a prefix, which the user will go on typing.
 		if len(names) == 1 && strings.HasSuffix(names[0], "/") {
 			directive |= cobra.ShellCompDirectiveNoSpace
 		}

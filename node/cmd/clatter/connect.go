@@ -249,6 +249,7 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 
 		select {
 		case <-changed:
+		// The failures above need not change the member list, so they are polled.
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
 		}

@@ -157,6 +157,7 @@ func kvPutCommand(a *app) *cobra.Command {
 				}
 				opts = append(opts, kv.TTL(ttl))
 			}
+			// --if-absent leaves ifRev at 0, which is the revision of a key that does not exist.
 			if ifAbsent || cmd.Flags().Changed("if-rev") {
 				opts = append(opts, kv.IfRev(kv.Rev(ifRev)))
 			}
@@ -279,6 +280,7 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 	if err != nil {
 		return err
 	}
+	// A short prefix such as "c" must not take the library's own state with it.
 	if !strings.HasPrefix(prefix, libraryKeys) {
 		entries = slices.DeleteFunc(entries, func(e kv.Entry) bool { return strings.HasPrefix(e.Key, libraryKeys) })
 	}
@@ -307,6 +309,7 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 			return err
 		}
 
+		// Audited after the first batch, so that a deletion that fails halfway is recorded too.
 		if done == 0 {
 			inside.Audit(context.WithoutCancel(ctx), n, audit.DeletePrefix, prefix)
 		}
@@ -340,6 +343,7 @@ func kvListCommand(a *app) *cobra.Command {
 					return err
 				case a.wantsJSON():
 					all = append(all, viewOfEntry(e, msgpack))
+				// With --children, a directory is an entry without a revision or a value.
 				case e.Rev == 0:
 					t.add(e.Key, "", "", "")
 				case msgpack:

@@ -29,6 +29,7 @@ func sessionsListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			// n is this command's own node, whose sessions are of no interest to the user.
 			all = slices.DeleteFunc(all, func(s session.Info) bool { return s.Node == n.Name() || (of != "" && s.Node != of) })
 
 			t := newTable("ID", "NODE", "TTL", "LEFT", "AGE", "HOLDS", "WAITS", "STATE")

@@ -167,6 +167,7 @@ func (a *app) printTask(t *inspect.Task) error {
 	facts.add("Queue", t.Queue)
 	facts.add("State", taskState(t))
 	addIfSet(facts, "Why", t.Why)
+	// The error is left out if the table of failures below already ends with it.
 	if t.WaitReason == workqueue.WaitUndecodable || len(t.Failures) == 0 || t.Failures[len(t.Failures)-1].Err != t.Err {
 		addIfSet(facts, "Error", t.Err)
 	}

@@ -177,6 +177,7 @@ func (a *app) awaitTask(ctx context.Context, in *inspect.Inspector, queue, id st
 	explainer.Wait()
 	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("task %s stays in the queue: %w", id, context.Cause(waiting))
+		// The timeout is used up, so the lookup that explains the wait gets a short one of its own.
 		looking, cancel := context.WithTimeout(ctx, min(a.timeout, briefWait))
 		defer cancel()
 		if t, failed := in.Task(looking, queue, id); failed == nil {

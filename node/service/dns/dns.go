@@ -49,6 +49,7 @@ func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.
 		limited := ingress.Listen(retryingListener{tcp, ctx}, tcpLimits, func() {}) // a client asks again
 		servers = append(servers, &dns.Server{Listener: limited, Handler: handler{ctx, c, false, waiting}, DecorateReader: screen})
 	}
+	// Checked only after the defers above, so that the sockets are closed in this case too.
 	if c == nil || len(servers) == 0 {
 		return fmt.Errorf("serve DNS: %w: it needs a catalogue and at least one socket", consensus.ErrInvalid)
 	}

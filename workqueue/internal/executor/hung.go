@@ -213,6 +213,7 @@ func (w *worker) retired() bool {
 	}
 
 	x := w.executor
+	// Deferred before the unlock, so that Refill runs without x.mu.
 	defer x.Source.Refill()
 	x.mu.Lock()
 	defer x.mu.Unlock()

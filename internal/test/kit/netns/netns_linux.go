@@ -181,6 +181,7 @@ func request[M syscall.IfInfomsg | syscall.IfAddrmsg | syscall.RtMsg](kind uint1
 	if err != nil {
 		return err
 	}
+	// The header is followed by an int32, which is 0 or a negated errno.
 	if n < syscall.SizeofNlMsghdr+4 {
 		return fmt.Errorf("netlink acknowledgement of %d bytes", n)
 	}

@@ -31,6 +31,7 @@ func startEphemeral(ctx context.Context, w *worker) {
 		for i := 0; i < 5 && !w.quiet.Load() && sleep(ctx, 4*time.Second); i++ {
 			start := now()
 			_, err := store.Get(step, key)
+			// Checked after the read: the key has to exist only if the session was valid throughout.
 			if !s.Valid() {
 				return
 			}

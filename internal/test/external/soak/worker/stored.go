@@ -37,6 +37,7 @@ func (w *worker) backlog(ctx context.Context) error {
 // digest records a summary of the data that does not change once the workload has ended. Keys come from
 // the node's own replica.
 func (w *worker) digest(ctx context.Context) error {
+	// The revision of this write makes the stale scans below wait until the replica has all earlier ones.
 	current, err := w.node.KV("").Put(ctx, "digest", nil)
 	if err != nil {
 		return err

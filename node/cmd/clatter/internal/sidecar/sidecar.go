@@ -70,6 +70,7 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 		return s, nil
 	}
 
+	// An empty value, as from an unset shell variable, must not silently turn authentication off.
 	_, set := os.LookupEnv(setting.Prefix + "API_TOKEN_FILE")
 	if (set || f.flags.Changed("api-token-file")) && f.config.TokenFile == "" {
 		return nil, errors.New("--api-token-file or CLATTER_API_TOKEN_FILE is empty: give a file, or leave it out")
