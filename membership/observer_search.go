@@ -153,6 +153,7 @@ func (o *observer) scout(ctx context.Context) informant {
 			return informant{}
 		case <-changed:
 		case from := <-found:
+			// The answer may come from an earlier round, and the present informant may list a leader by now.
 			if !hasLeader {
 				return from
 			}

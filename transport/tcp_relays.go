@@ -73,6 +73,7 @@ func (t *Transport) openRelayed(ctx context.Context, relays []netip.AddrPort, na
 	if !ok {
 		return nil, <-failures
 	}
+	// Several attempts can succeed before the cancellation reaches them.
 	for spare := range opened {
 		spare.Close()
 	}

@@ -78,6 +78,7 @@ func (c Charter) approvalsOf(next Charter, approvals [][]byte) ([][]byte, error)
 			signers[s.Signer], valid = true, append(valid, approval)
 		}
 
+		// A bad approval matters only if too few good ones remain, and then the error names the first.
 		if fault != "" && ignored == "" {
 			ignored = fmt.Sprintf(" (approval %d %s)", i+1, fault)
 		}

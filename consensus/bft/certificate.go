@@ -96,6 +96,7 @@ func (c *cluster) certify(ctx context.Context, g command.Guard) ([]byte, error) 
 	grant := wire.Grant{Name: g.Name, Election: g.Space == command.SpaceElection, Token: uint64(g.Token), Holder: c.public}
 	col := &collection{Certificate: wire.Certificate{Cluster: c.name, Grant: grant}, digest: sha256.Sum256(grant.Encode()), done: make(chan []byte, 1)}
 
+	// Register before sending, because signatures can arrive before send returns.
 	c.mu.Lock()
 	c.collections[col] = true
 	c.mu.Unlock()

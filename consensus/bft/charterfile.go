@@ -180,6 +180,7 @@ func (p *parser) setting(keyword, value string) {
 		}
 	default:
 		const rule = "a line begins with cluster, version, max-hold, replica or member"
+		// A long word is not quoted, because it may be a private key.
 		if len(keyword) > maxKeyword {
 			p.err = charterError("this is not a line of a charter (is it an approval or a key?): %s", rule)
 		} else {

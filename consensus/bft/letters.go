@@ -62,6 +62,7 @@ func (c *cluster) signedLetter(l *link, payload []byte) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// The stream may have been replaced while the signature was verified without the lock.
 	if c.stream != s {
 		return nil
 	}
@@ -79,6 +80,7 @@ func (c *cluster) signedLetter(l *link, payload []byte) error {
 		return nil
 	}
 
+	// Only the head was decoded so far. The matching copies include an honest one, so the rest is worth decoding.
 	if err := letter.Decode(signed.Body); err != nil {
 		return err
 	}

@@ -100,6 +100,7 @@ func (c *cluster) connect(ctx context.Context, l *link, version uint64) error {
 	wire.OfferVersion(config, version)
 
 	raw, err := c.open(ctx, l.Addr)
+	// A replica that accepts the connection counts as silent until it answers the handshake.
 	c.setSilent(l, err == nil)
 	if err != nil {
 		return err

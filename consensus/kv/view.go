@@ -89,6 +89,7 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 			pending[c.Entry.Key] = nil
 		}
 
+		// The changes of a resync are not transactions, so they are published together at the Synced that follows.
 		if c.Kind != Synced && (!c.Last || c.Resynced) {
 			continue
 		}

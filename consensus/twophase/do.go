@@ -291,6 +291,7 @@ func (tx *Tx) abort(ctx context.Context, cause error, conflict bool) error {
 
 // finish commits or rolls back all branches.
 func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
+	// Prepared branches hold locks until they are finished, so the work outlasts ctx by a grace period.
 	caller, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer context.AfterFunc(ctx, func() {
@@ -310,6 +311,7 @@ func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
 		if _, ok := sqlOf(tx.c.parts[b.part]); ok {
 			until = detached
 		}
+		// A branch needs no verification if the database has confirmed this node's own commit or rollback.
 		if err := tx.c.finish(detached, until, b.part, b.id, commit); err != nil || b.direct.Load() {
 			return err
 		}

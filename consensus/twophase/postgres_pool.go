@@ -29,6 +29,7 @@ func checkOut(ctx context.Context, db *sql.DB, urgent bool) (*connection, error)
 		err  error
 	}
 
+	// The channel is unbuffered, so that an attempt whose connection nobody takes releases it.
 	results := make(chan result)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -83,6 +83,7 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 		Step: func(state, call, _ any) (bool, any) {
 			s, c := state.(searchState[S]), call.(searchCall[C, R])
 			steps++
+			// Refusing every step ends the search once the budget is spent.
 			if steps > maxSteps || (c.after >= 0 && s.placed[c.after] == 0) {
 				return false, state
 			}
@@ -94,6 +95,7 @@ func search[S comparable, C, R any](calls []*record[C, R], first S, step func(S,
 			if c.got == nil {
 				s.placed = s.placed[:c.index] + "\x01" + s.placed[c.index+1:]
 			}
+			// A call with an unknown outcome may have had no effect, so it fits anywhere.
 			return ok || c.got == nil, s
 		},
 	}, ops, 0)

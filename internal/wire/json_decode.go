@@ -216,6 +216,7 @@ func (r *jsonReader) readMembers(doc []byte, v reflect.Value, _ bool) error {
 		key := rawjson.Unquote(quoted)
 		f, found := findField(t, key)
 		ambiguous := found && f.Index != nil && hasAmbiguousValues(f.Type)
+		// Try a scratch value first, because a failed decode can leave v partly written.
 		if one := member(quoted, value); !ambiguous && strictJSON(one, reflect.New(t).Interface()) == nil {
 			if strictJSON(one, v.Addr().Interface()) != nil {
 				return textMismatch(doc, t, nil)

@@ -28,6 +28,7 @@ func prune(out, b []byte, v reflect.Value) (all, rest []byte) {
 	w := walk{rest: b, budget: MaxElements}
 	head, values := w.next()
 	rest = w.rest
+	// A type that encodes itself need not follow its Go structure, so nothing is removed from it.
 	if values > 0 && v.IsValid() && way(v.Type(), 0) >= 0 {
 		v = reflect.Value{}
 	}

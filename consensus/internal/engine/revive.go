@@ -213,6 +213,7 @@ func (e *Engine) revive(ctx context.Context, a *revivalAttempt, d decision) (err
 // remains returns the newest state that this node or its backup store has, and the group that continues it.
 func (e *Engine) remains(ctx context.Context, d decision) (localstate.Continuation, error) {
 	lost := e.standing()
+	// The new epoch must exceed every known one, including those that only the store or another node has seen.
 	epoch := lost.Group.Epoch
 	if d.claim.Group.Cluster == lost.Group.Cluster {
 		epoch = max(epoch, d.claim.Group.Epoch)

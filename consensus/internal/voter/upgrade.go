@@ -155,6 +155,7 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 	if len(found) > 0 {
 		return found, ctx.Err()
 	}
+	// The confirmations cover only the voters and standbys that were asked, so a change of them voids the result.
 	if v.view.Load().busy || v.seats.Load() != seats {
 		return nil, errSeatsChanging
 	}

@@ -73,6 +73,7 @@ func (h *hedge) run(ctx context.Context, stall time.Duration, attempt func(conte
 		select {
 		case err := <-results:
 			running--
+			// A failure is final only if no other attempt can still succeed.
 			if err == nil || running == 0 {
 				return err
 			}

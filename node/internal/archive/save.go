@@ -160,6 +160,7 @@ func (a *Archiver) Leave(ctx context.Context, limited bool) error {
 	beats.Go(func() { a.beat(beating, func() bool { return complete }) }) // keeps a successor waiting
 	b, err := a.saveFinal(ctx, p.Cluster, complete)
 	for began := time.Now(); err != nil && !errors.Is(err, errConflict) && (limited || time.Since(began) < finalPatience) && wait.Sleep(ctx, poll/4); {
+		// An attempt that ctx has cut short must not replace the error that says what is wrong with the store.
 		if next, again := a.saveFinal(ctx, p.Cluster, complete); again == nil || ctx.Err() == nil {
 			b, err = next, again
 		}

@@ -84,6 +84,7 @@ func read(r io.Reader, use func(state io.Reader, size int64)) (head Head, _ erro
 	sticky := &stickyReader{r: in}
 	state := &io.LimitedReader{R: io.TeeReader(sticky, sum), N: head.Bytes}
 	use(state, head.Bytes)
+	// use may stop early, but the checksum covers the whole state.
 	_, err = io.CopyN(io.Discard, state, state.N)
 	n := head.Bytes - state.N
 	want := make([]byte, sha256.Size)

@@ -123,6 +123,7 @@ func chainOf(c *tls.Config) []*x509.Certificate {
 		return presented[:1]
 	}
 
+	// One valid chain is enough, so choose the one whose first expiry is the latest.
 	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int {
 		return byExpiry(slices.MinFunc(a, byExpiry), slices.MinFunc(b, byExpiry))
 	})

@@ -198,6 +198,7 @@ func (v Value) Pairs(read func(name string, key, value Value) error) error {
 	for pair := range slices.Chunk(v.node.Content, 2) {
 		key, value := valueOf(pair[0]), valueOf(pair[1])
 		if key.node.Tag == "!!merge" && value.node.Kind != yaml.ScalarNode {
+			// Merges are read last, because the mapping's own keys win wherever they stand.
 			merged = append(merged, value)
 			continue
 		}

@@ -115,6 +115,7 @@ func (e *examination) diagnose() []Finding {
 		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
 	})
 
+	// The findings are sorted already, so the limit on repeats keeps the most severe of each check.
 	total, seen := map[string]int{}, map[string]int{}
 	for _, f := range e.findings {
 		total[f.Check]++

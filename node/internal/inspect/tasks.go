@@ -141,6 +141,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	if s.Newest {
 		q.Kind = command.QueryNewestTasks
 	}
+	// An N of 1 asks the cluster to leave out payloads and results.
 	if !s.Payloads {
 		q.N = 1
 	}

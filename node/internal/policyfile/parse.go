@@ -49,6 +49,7 @@ func Parse(text string) (*Policy, error) {
 func (r *Role) fields() conffile.Fields {
 	fields := conffile.Fields{
 		"nodes": func(v conffile.Value) error {
+			// An empty list is allowed, while nil means that the key is missing.
 			r.nodes = []pattern{}
 			return conffile.ListInto(&r.nodes, nodePattern)(v)
 		},

@@ -101,6 +101,7 @@ func (i *Identity) answerInquiry(protocol, serverName string) (config *tls.Confi
 		return nil, false, nil
 	}
 
+	// A question that no secret verifies is answered under a random key, so that the answer reveals nothing.
 	nonce, key := asked[:nonceSize], random(sha256.Size)
 	for _, k := range i.keys.Load().inquiry {
 		if hmac.Equal(asked, question(k, nonce)) {

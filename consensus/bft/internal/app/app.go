@@ -184,6 +184,7 @@ func (a *App) Apply(txs [][]byte, verify func(*wire.Signed) bool) Outcome {
 	a.block = b
 	defer func() { a.block = nil }()
 
+	// Upgrades are read first, so that a block that needs a newer build leaves the state unchanged.
 	for tx := range a.valid(txs, verify, wire.KindUpgrade) {
 		b.Rules = max(b.Rules, tx.Upgrade.Rules)
 	}

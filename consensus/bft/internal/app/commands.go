@@ -44,6 +44,7 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 		if !c.recent.fits(a.step) {
 			return a.refuse(&cmd, tooManyRecent())
 		}
+		// The state machine has one table of once keys. Hashing in the name keeps the members' keys apart.
 		sum := sha256.Sum256([]byte(c.Name + "\x00" + cmd.Once.Key))
 		cmd.Once.Key = hex.EncodeToString(sum[:16])
 	}

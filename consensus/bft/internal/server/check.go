@@ -168,6 +168,7 @@ func (p *pending) add(tx *app.Tx, raw []byte) error {
 		limit = maxPendingVotes
 		b.dropVotesBefore(tx.Vote.Step)
 	}
+	// A transaction that is checked again must not count twice against the limits.
 	b.remove(id)
 	if len(b.txs) >= limit || b.bytes+len(raw) > maxPendingBytes {
 		return ErrBusy

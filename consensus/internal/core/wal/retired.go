@@ -67,6 +67,7 @@ func readFileSet(opts Options, suffix string) (s fileSet, err error) {
 		return s, err
 	}
 
+	// parseSegmentHead refuses another Raft ID, but any ID will do here, so take the one in the segment's head.
 	opts.RaftID = binary.LittleEndian.Uint64(head[32:])
 	if _, err = parseSegmentHead(head, path, &opts); errors.As(err, new(*CorruptError)) {
 		return s, nil

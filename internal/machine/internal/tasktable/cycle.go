@@ -109,6 +109,7 @@ func (t *Table) holdsUp(w *waiters, l *lane, after []command.TaskID) bool {
 	for visited := 0; len(open) > 0 && visited < maxCycleSearch; open = open[1:] {
 		x := t.byID.at(open[0])
 		if w.tasks[open[0]] {
+			// Tasks are marked before their predecessors are visited, so the marks are wrong once a search succeeds.
 			clear(w.cleared)
 			return true
 		}

@@ -155,6 +155,7 @@ func (x *task) keyCapped() bool { return x.fairKey() != "" && x.backlog().tenant
 // shift updates the tenant of a task that has left the list of one place and is about to enter the
 // list of x.place.
 func (q *queue) shift(x *task, from command.TaskState) {
+	// A tenant tracks only its ready and busy tasks.
 	if from != command.StateReady && !from.Busy() && x.place != command.StateReady && !x.place.Busy() {
 		return
 	}

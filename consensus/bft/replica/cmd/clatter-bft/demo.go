@@ -70,6 +70,7 @@ func (d *demo) start(ctx context.Context) error {
 
 	var listeners []net.Listener
 	var addrs []string
+	// Each of the four replicas listens once for clients and once for its peers.
 	for range 8 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {

@@ -90,6 +90,7 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 		}
 	}
 
+	// A faulty replica can claim to have pruned the next block, so it takes f+1 of them to start a state transfer.
 	if c == nil || pruned > f.currentCharter().Faults() {
 		if done, err := f.transfer(height); done || err != nil || c == nil {
 			return done, err

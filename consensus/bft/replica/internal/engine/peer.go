@@ -189,6 +189,7 @@ func (p *peer) receive(f mesh.Frame) error {
 		if len(f.Body) < 8 {
 			return errMalformed
 		}
+		// Only the first answer to the open request is passed on. A late or unsolicited one is dropped.
 		if id := uint64(number(f.Body, 0)); id != 0 && p.request.CompareAndSwap(id, 0) {
 			select {
 			case p.answers <- f.Body:

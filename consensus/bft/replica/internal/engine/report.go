@@ -77,6 +77,7 @@ func Inquire(ctx context.Context, r bft.Replica, key ed25519.PrivateKey) (report
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
 
+	// If ctx has ended, the read below fails too and gives the better explanation.
 	if err := secure.Handshake(); err != nil && ctx.Err() == nil {
 		return report, err
 	}
