@@ -3,6 +3,7 @@ package volatile
 import (
 	"time"
 
+	"github.com/clatter-go/clatter/internal/probation"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -58,7 +59,8 @@ func (v *Queue) Info(id queuetype.TaskID) (Info, error) {
 		case r.state == isScheduled:
 			i.State, i.Waiting.Reason = "scheduled", queuetype.WaitDelay
 		case r.withheld():
-			i.State, i.Waiting = executor.StateRetry, queuetype.Waiting{Reason: queuetype.WaitSuspect, Until: sh.losses[r].since.Add(absenceWait)}
+			until := sh.losses[r].since.Add(probation.AbsenceWait)
+			i.State, i.Waiting = executor.StateRetry, queuetype.Waiting{Reason: queuetype.WaitSuspect, Until: until}
 		case r.state == isRetrying:
 			i.State, i.Waiting.Reason = executor.StateRetry, queuetype.WaitRetry
 		case j.Declined != nil:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/probation"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
@@ -16,7 +17,7 @@ func TestASurvivedProbationSparesATaskOnlyOnce(t *testing.T) {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
 		r := sh.entry(1).record
-		r.lost, r.suspect, r.crashes = true, true, maxCrashes+sparedCrashes
+		r.lost, r.suspect, r.crashes = true, true, maxCrashes+probation.SparedCrashes
 		sh.losses = map[*record]*losses{r: {since: time.Now(), sparedTo: r.crashes}}
 
 		const alone, ambiguous = false, true
