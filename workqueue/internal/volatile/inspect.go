@@ -3,7 +3,7 @@ package volatile
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/probation"
+	"github.com/clatter-go/clatter/internal/command/probation"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"

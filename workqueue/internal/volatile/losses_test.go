@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/probation"
+	"github.com/clatter-go/clatter/internal/command/probation"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
