@@ -1,5 +1,5 @@
 # Three replicas without data volumes; see docs/operate/kubernetes.md. Volumes are safer, as docs/operate/without-disks.md
-# explains, and ../kubernetes has them. Make the secret first:
+# explains, and statefulset.yaml has them. Make the secret first:
 #
 #   kubectl create secret generic fleet --from-literal=secret=$(openssl rand -hex 32)
 apiVersion: v1

@@ -101,7 +101,7 @@ prepare_kernel() {
 pack_programs() {
 	local root=$work/programs
 	cp -r "$rig/guest" "$root"
-	install -D -m 644 -t "$root/units" "$checkout/examples/fleet/fleet.service"
+	install -D -m 644 -t "$root/units" "$checkout"/examples/fleet/*.service
 	go build -C "$checkout" -tags procedures -buildvcs=false -ldflags '-s -w' -o "$root/tools/" ./internal/test/kernel/service ./node/cmd/clatter
 	copy_libraries "$root"
 	archive "$root"

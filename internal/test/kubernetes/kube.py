@@ -100,9 +100,8 @@ class Watch:
         return next((o for o in list(self.objects.values()) if o["metadata"]["name"] == name), {})
 
 
-def endpoints(slices: Watch, namespace: str, service: str) -> list[str]:
-    """Returns the addresses that the EndpointSlice controller marks as ready."""
+def endpoints(slices: Watch, namespace: str, service: str, hostname: str = "") -> list[str]:
+    """Returns the addresses that the EndpointSlice controller marks as ready, of all pods or of the named one."""
     own = [s for s in slices.within(namespace) if s["metadata"]["labels"].get("kubernetes.io/service-name") == service]
-    return sorted(
-        {e["addresses"][0] for s in own for e in s.get("endpoints") or [] if e["conditions"].get("ready", True)}
-    )
+    ready = [e for s in own for e in s.get("endpoints") or [] if e["conditions"].get("ready", True)]
+    return sorted({e["addresses"][0] for e in ready if not hostname or e.get("hostname") == hostname})

@@ -2,6 +2,7 @@
 
 import re
 
+from examples import Example
 from kube import CHECKOUT
 
 PAGES = "\n".join((CHECKOUT / f"docs/{folder}/kubernetes.md").read_text() for folder in ("operate", "runbooks"))
@@ -12,11 +13,10 @@ def section(heading: str) -> str:
     return PAGES.split(f"# {heading}\n")[1].split("\n#")[0]
 
 
-def commands(heading: str, fleet: bool) -> list[str]:
+def commands(heading: str, example: Example) -> list[str]:
     """Returns the shell blocks of a section, with the names of the chosen example."""
-    text = section(heading)
-    if fleet:
-        text = text.replace("statefulset/", "deployment/").replace("visits", "fleet")
+    text = section(heading).replace("CLATTER_CLUSTER=fleet", f"CLATTER_CLUSTER={example.cluster}")
+    text = text.replace("statefulset/", f"{example.kind}/").replace("fleet", example.app)
     return re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
 
 

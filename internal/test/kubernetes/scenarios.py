@@ -1,4 +1,4 @@
-"""The scenarios. "set" ones use examples/kubernetes, and "fleet" ones use examples/fleet."""
+"""The scenarios. Each runs with the manifests that its decorator names; see examples.py."""
 
 import time
 from collections.abc import Callable
@@ -46,7 +46,7 @@ def backing_off(t: Trial) -> int:
 
 
 def kill_pods(t: Trial) -> None:
-    if t.fleet:
+    if t.diskless:
         t.allow_one_setback()
     t.kubectl("annotate pods --all rig/kill=1")
     t.wait("restarts", lambda: sum(p["status"]["containerStatuses"][0]["restartCount"] for p in t.pods()) >= 3)
@@ -79,31 +79,31 @@ def require_spread(t: Trial) -> None:
     t.require(0 < len(machines) == len(set(machines)), f"the voters run on {machines}")
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def port_forward(t: Trial) -> None:
     """Connects through each pod, because only one of them is the leader."""
     t.apply()
-    script = manual.commands("Using the command line", t.fleet)[1]
+    script = manual.commands("Using the command line", t.example)[1]
     for target in [t.workload, *(f"pod/{p['metadata']['name']}" for p in t.pods())]:
         output = t.tunneled(script + "clatter voters; test -s cluster.backup; rm cluster.backup", target)
         t.require("1 more voter failure" in output, f"the status through {target} is incomplete")
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def one_machine(t: Trial) -> None:
-    key = "minDomains" if t.fleet else "affinity"
+    key = "minDomains" if t.diskless else "affinity"
     t.require(f"`{key}`" in manual.section("A cluster of one machine"), f"the manual does not name {key}")
     t.apply((rf"(?m)^( +){key}:.*\n(\1 .*\n)*", ""), nodes=1)
     restart(t)
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def start_with_6(t: Trial) -> None:
     t.apply(("replicas: 3", "replicas: 6"), nodes=6, settle=False)
     t.settle(6)
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def rolling(t: Trial) -> None:
     t.apply(nodes=3)
     restart(t)
@@ -113,7 +113,7 @@ def rolling(t: Trial) -> None:
     require_spread(t)
 
 
-@scenario(Promise.RECOVERS, "set", "fleet")
+@scenario(Promise.RECOVERS, "stateful", "set", "fleet")
 def rolling_no_prestop(t: Trial) -> None:
     """Confirms the manual's reason for the sleep, and that the load notices refused requests."""
     t.apply(NO_PRESTOP)
@@ -121,7 +121,7 @@ def rolling_no_prestop(t: Trial) -> None:
     t.require(t.failed > 0, "no request failed")
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def rolling_bad_image(t: Trial) -> None:
     t.apply()
     for tag in ("missing", "crash"):
@@ -131,7 +131,7 @@ def rolling_bad_image(t: Trial) -> None:
         undo(t)
 
 
-@scenario(Promise.RECOVERS, "set", "fleet")
+@scenario(Promise.RECOVERS, "stateful", "set", "fleet")
 def rolling_repair(t: Trial) -> None:
     """The first manifest names an image that does not exist, and the user corrects it."""
     t.apply((r"image: \S+", r"\g<0>:missing"), settle=False)
@@ -140,9 +140,9 @@ def rolling_repair(t: Trial) -> None:
     t.follow_logs("Replacing pods that cannot start")
 
 
-@scenario(Promise.RECOVERS, "set")
+@scenario(Promise.RECOVERS, "stateful", "set")
 def rolling_one_down(t: Trial) -> None:
-    """Measures the risk that the manual states: an update while visits-0 has no machine."""
+    """Measures the risk that the manual states: an update while the first pod has no machine."""
     t.apply(nodes=3)
     node = pin_volumes(t)[0]
     t.kubectl(f"drain {node}")
@@ -155,9 +155,9 @@ def rolling_one_down(t: Trial) -> None:
     t.settle(without=old)
 
 
-@scenario(Promise.RECOVERS, "set")
+@scenario(Promise.RECOVERS, "stateful", "set")
 def bad_image_one_down(t: Trial) -> None:
-    """The worst case of that risk: an undo must restore the quorum while visits-0 still has no machine."""
+    """The worst case of that risk: an undo must restore the quorum while the first pod still has no machine."""
     t.apply(nodes=3)
     node = pin_volumes(t)[0]
     t.kubectl(f"drain {node}")
@@ -181,7 +181,7 @@ def drain_5_pods(t: Trial) -> None:
     require_spread(t)
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def drain(t: Trial) -> None:
     """Drains the machines of all three pods in turn, as an upgrade of Kubernetes does."""
     t.apply(nodes=4)
@@ -194,7 +194,7 @@ def drain(t: Trial) -> None:
     require_spread(t)
 
 
-@scenario(Promise.SEAMLESS, "set", "fleet")
+@scenario(Promise.SEAMLESS, "stateful", "set", "fleet")
 def scale_3_5_3(t: Trial) -> None:
     t.apply()
     for _ in range(2):  # The second round finds the old volumes.
@@ -207,33 +207,33 @@ def scale_3_5_3(t: Trial) -> None:
         t.scale(3)
 
 
-@scenario(Promise.RECOVERS, "set", "fleet")
+@scenario(Promise.RECOVERS, "stateful", "set", "fleet")
 def scale_3_1_3(t: Trial) -> None:
     """Scales straight to one, which costs a StatefulSet its quorum."""
     t.apply()
-    t.scale(1, settle=t.fleet)
-    if t.fleet:
+    t.scale(1, settle=t.diskless)
+    if t.diskless:
         t.scale(3)
     else:
         t.follow_logs("Undoing a scale-down")
 
 
-@scenario(Promise.SEAMLESS, "set")
+@scenario(Promise.SEAMLESS, "stateful", "set")
 def scale_3_2_1_3(t: Trial) -> None:
     t.apply()
-    t.tunneled(manual.commands("Scaling a StatefulSet to one", t.fleet)[0], "pod/visits-0")
+    t.tunneled(manual.commands("Scaling a StatefulSet to one", t.example)[0], f"pod/{t.app}-0")
     t.settle(1)
     t.scale(3)
 
 
-@scenario(Promise.RECOVERS, "set", "fleet")
+@scenario(Promise.RECOVERS, "stateful", "set", "fleet")
 def scale_3_0_3(t: Trial) -> None:
     t.apply()
     t.scale(0)
     t.scale(3)
 
 
-@scenario(Promise.RECOVERS, "set")
+@scenario(Promise.RECOVERS, "stateful", "set")
 def scale_3_0_6(t: Trial) -> None:
     """The pods with the old volumes have to wait for their machines, and three new ones start first."""
     t.apply(nodes=6)
@@ -247,7 +247,42 @@ def scale_3_0_6(t: Trial) -> None:
     t.settle(6)
 
 
-@scenario(Promise.RECOVERS, "set")
+@scenario(Promise.RECOVERS, "stateful", "set")
+def later_pods_and_lost_volume(t: Trial) -> None:
+    """The first pod returns empty beside two later ones, while the two pods with the state wait for their machines."""
+    t.apply(nodes=5)
+    machines = pin_volumes(t)[1:]
+    t.scale(0)
+    t.kubectl(f"delete pvc/data-{t.app}-0")
+    t.kubectl("cordon", *machines)
+
+    t.scale(5, settle=False)
+    t.wait("three empty pods", lambda: sum(p["status"]["phase"] == "Running" for p in t.pods()) == 3)
+    t.require(not t.serves(45), "the empty pods started a second cluster")
+    if t.app == "fleet":  # The other example's later pods have Expect 0, and log that.
+        t.await_advice("Waiting for the first three pods")
+        t.shell(*manual.commands("Waiting for the first three pods", t.example))
+
+    t.kubectl("uncordon", *machines)
+    t.settle(5)
+
+
+@scenario(Promise.RECOVERS, "stateful", "set")
+def restart_without_first_pod(t: Trial) -> None:
+    """Only a bootstrap needs the first three pods. After a restart of all, two voters are enough."""
+    t.apply(nodes=3)
+    node = pin_volumes(t)[0]
+    t.kubectl(f"cordon {node}")
+
+    old = delete_pods(t)
+    t.wait("old pods to go", lambda: not old & t.uids())
+    t.require(t.serves(), "two voters served nothing while the first pod had no machine")
+
+    t.kubectl(f"uncordon {node}")
+    t.settle()
+
+
+@scenario(Promise.RECOVERS, "stateful", "set")
 def ordered_ready(t: Trial) -> None:
     """Confirms the manual's reason for Parallel."""
     t.apply(("Policy: Parallel", "Policy: OrderedReady"), settle=False)
@@ -255,7 +290,7 @@ def ordered_ready(t: Trial) -> None:
     t.notes.append("stays at one unready pod, as the manual says")
 
 
-@scenario(Promise.RECOVERS, "set", "fleet")
+@scenario(Promise.RECOVERS, "stateful", "set", "fleet")
 def delete_all(t: Trial) -> None:
     t.apply()
     for _ in range(2):
@@ -269,17 +304,17 @@ def delete_all_no_prestop(t: Trial) -> None:
     t.settle(without=delete_pods(t))
 
 
-@scenario(Promise.RECOVERS, "set", "fleet")
+@scenario(Promise.RECOVERS, "stateful", "set", "fleet")
 def kill_all(t: Trial) -> None:
     t.apply()
     kill_pods(t)
     t.settle()
 
 
-@scenario(Promise.SEAMLESS, "set")
+@scenario(Promise.SEAMLESS, "stateful", "set")
 def lose_volume(t: Trial) -> None:
     t.apply()
-    for name in ("visits-0", "visits-1", "visits-2"):
+    for name in [p["metadata"]["name"] for p in t.pods()]:
         t.kubectl(f"delete pvc/data-{name} pod/{name}")
         t.settle()
 
@@ -357,7 +392,7 @@ def two_dead_machines(t: Trial) -> None:
     t.await_advice("Removing a dead machine")
     survivor = next(p["metadata"]["name"] for p in pods if p["spec"]["nodeName"] not in dead)
     t.tunneled("clatter backup save --stale cluster.backup", f"pod/{survivor}")
-    t.shell(manual.commands("Removing a dead machine", t.fleet)[0].replace("NAME", " ".join(dead)))
+    t.shell(manual.commands("Removing a dead machine", t.example)[0].replace("NAME", " ".join(dead)))
     t.wait("the dead pods to go", lambda: not any(p["spec"].get("nodeName") in dead for p in t.pods()))
     t.settle()
 

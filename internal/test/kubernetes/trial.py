@@ -14,9 +14,9 @@ from collections.abc import Callable
 
 import manual
 import network
+from examples import EXAMPLES
 from kube import CHECKOUT, LOGS, SLICES, WORK, Object, Watch, call, endpoints, get, now, spawn
 
-EXAMPLES = CHECKOUT / "examples"
 PATIENCE = 180
 PROXY_DELAY = 1  # seconds for which a Service still uses a pod that is no longer ready
 serials = itertools.count(1)
@@ -38,9 +38,10 @@ def is_ready(pod: Object) -> bool:
 class Trial:
     def __init__(self, name: str) -> None:
         self.name = f"{name}-{secrets.token_hex(2)}"
-        self.fleet = name.startswith("fleet")
-        self.app = "fleet" if self.fleet else "visits"
-        self.workload = ("deployment/" if self.fleet else "statefulset/") + self.app
+        self.example = EXAMPLES[name.partition("-")[0]]
+        self.diskless = self.example.kind == "deployment"
+        self.app = self.example.app
+        self.workload = f"{self.example.kind}/{self.app}"
         self.secret = secrets.token_hex(32)
         (LOGS / self.name).mkdir()
         self.log = (LOGS / self.name / "steps.log").open("a", buffering=1)
@@ -48,7 +49,7 @@ class Trial:
         self.home.mkdir()
         config = self.home / "kubeconfig"
         config.write_text((WORK / "kubeconfig").read_text().replace("namespace: default", f"namespace: {self.name}"))
-        self.env = os.environ | {"KUBECONFIG": str(config)} | ({"CLATTER_CLUSTER": "fleet"} if self.fleet else {})
+        self.env = os.environ | {"KUBECONFIG": str(config)}
         serial = next(serials)
         self.laptop = f"user{serial}"  # reaches the API server, but no pod
         network.attach(self.laptop, f"10.244.255.{serial}/32")
@@ -92,7 +93,8 @@ class Trial:
     def clatter(self, words: str) -> tuple[int, str]:
         """Runs the command line from the pods' network."""
         addresses = ",".join(endpoints(slices, self.name, self.app + "-peers"))
-        return self.run("env", f"CLATTER_ADDR={addresses}", f"CLATTER_SECRET={self.secret}", "clatter", *words.split())
+        env = [f"CLATTER_ADDR={addresses}", f"CLATTER_CLUSTER={self.example.cluster}", f"CLATTER_SECRET={self.secret}"]
+        return self.run("env", *env, "clatter", *words.split())
 
     def shell(self, script: str) -> str:
         """Runs commands on the user's machine."""
@@ -102,7 +104,7 @@ class Trial:
 
     def tunneled(self, script: str, target: str = "") -> str:
         """Connects the command line as the manual says, and then runs commands."""
-        forward, connect = manual.commands("Using the command line", self.fleet)
+        forward, connect = manual.commands("Using the command line", self.example)
         command = network.enter(self.laptop) + forward.replace(self.workload, target or self.workload).split()
         with subprocess.Popen(command, env=self.env, stdout=subprocess.PIPE, stderr=self.log) as tunnel:
             try:
@@ -124,7 +126,7 @@ class Trial:
 
     def follow_logs(self, heading: str) -> None:
         self.await_advice(heading)
-        self.shell(*manual.commands(heading, self.fleet))
+        self.shell(*manual.commands(heading, self.example))
         self.settle()
 
     def voter_machines(self) -> list[str]:
@@ -171,10 +173,10 @@ class Trial:
         notes = {"rig/nodes": str(nodes), "rig/dns-ttl": os.environ.get("DNS_TTL", "5")}
         notes["scheduler.alpha.kubernetes.io/node-selector"] = f"pool={self.name}"
         call("POST", "/api/v1/namespaces", {"metadata": {"name": self.name, "annotations": notes}})
-        port, path = (8081, "/visit") if self.fleet else (8080, "/")
+        port, path = self.example.port, self.example.path
         service = {"metadata": {"name": "load"}, "spec": {"selector": {"app": self.app}, "ports": [{"port": port}]}}
         call("POST", f"/api/v1/namespaces/{self.name}/services", service)
-        manifest = (EXAMPLES / ("fleet/deployment.yaml" if self.fleet else "kubernetes/app.yaml")).read_text()
+        manifest = (CHECKOUT / "examples" / self.example.manifest).read_text()
         for pattern, replacement in edits:
             manifest, count = re.subn(pattern, replacement, manifest)
             self.require(count > 0, f"the manifest has no {pattern}")

@@ -77,4 +77,7 @@ func TestTheExamplesFollowTheSizingRule(t *testing.T) {
 	for _, manifest := range []string{"examples/fleet/compose.yaml", "examples/fleet/fleet.service"} {
 		require.Equal(t, sizesOf(t, deployment), sizesOf(t, manifest), manifest)
 	}
+	for _, manifest := range []string{"examples/fleet/statefulset.yaml", "examples/fleet/fleet-stateful.service"} {
+		require.Equal(t, sizesOf(t, statefulSet), sizesOf(t, manifest), manifest)
+	}
 }

@@ -1,5 +1,4 @@
 # examples/fleet/fleet.service under systemd, on a machine that boots before the NFS server of its store.
-UNITS=/etc/systemd/system
 
 # systemd:mount|automount checks that the service needs its mount neither to start nor to keep running, and uses it once it is back.
 # An operator starts a plain mount again, whereas an automount needs nobody.
@@ -66,21 +65,9 @@ add_data_directory() {
 	ready a
 }
 
-# write_unit FILE LINE...
-write_unit() {
-	local file=$UNITS/$1
-	shift
-	mkdir -p "${file%/*}"
-	printf '%s\n' "$@" >"$file"
-}
-
 # install_service installs the example for a single node, with all that its header asks for.
 install_service() {
-	mkdir -p /usr/local/bin /etc/fleet /mnt/backups /s/clatter
-	ln -s /tools/service /usr/local/bin/fleet
-	printf '%s\n' root:x:0:0::/: fleet:x:100:100::/: >/etc/passwd
-	echo fleet:x:100: >/etc/group
-	echo $CLATTER_SECRET >/etc/fleet/secret
+	mkdir -p /mnt/backups /s/clatter
 	chown fleet /s/clatter /mnt/backups # no permission keeps the node from writing below the bare mount point
 
 	write_unit fleet.service.d/guest.conf '[Service]' StandardOutput=append:/log/a \
@@ -90,25 +77,15 @@ install_service() {
 
 # boot_systemd mount|automount replaces process 1 with systemd.
 boot_systemd() {
-	local target
-	plain_disks ext4
+	prepare_systemd
 	load_modules nfsv4 autofs4
-	mkdir -p /usr/bin /var/lib
-	ln -s /bin/mount /bin/umount /usr/bin/
-	hostname a
-	echo ID=guest >/etc/os-release
 	install_service
 
-	for target in sysinit basic network-online; do
-		write_unit $target.target '[Unit]' DefaultDependencies=no
-	done
 	write_unit shutdown.target '[Unit]' DefaultDependencies=no Conflicts=mnt-backups.mount
 	write_unit mnt-backups.mount '[Mount]' What=127.0.0.1:/ Where=/mnt/backups Type=nfs4 Options=$NFS_OPTIONS TimeoutSec=10
 	if [ $1 = automount ]; then
 		write_unit mnt-backups.automount '[Automount]' Where=/mnt/backups
 		write_unit mnt-backups.mount.d/override.conf '[Unit]' StartLimitIntervalSec=0
 	fi
-	write_unit case.service '[Unit]' DefaultDependencies=no '[Service]' ExecStart=/init "Environment=guest_cases=$guest_cases boot=1" StandardOutput=tty
-	write_unit default.target '[Unit]' "Wants=fleet.service mnt-backups.$1 case.service"
-	exec env -i /tools/systemd --log-target=console --log-color=no --show-status=no --log-level=info
+	exec_systemd fleet.service mnt-backups.$1
 }
