@@ -177,5 +177,11 @@ func TestMemoryBytesBelowTheStateKeepsItsDataAndLocks(t *testing.T) {
 		require.NoError(t, n.Admin().SetLimit(ctx, node.LimitMemoryBytes, mib<<20))
 		_, err = n.KV("").Put(ctx, "more", value)
 		require.NoError(t, err)
+
+		// A return to the configured limit would refuse writes again, so nothing advises it.
+		requireMemoryBytesSoon(t, n, mib<<20)
+		require.Regexp(t, "warning memory_setting: .*Set CLATTER_MEMORY_BYTES to ", diagnosed(t, n))
+		require.Equal(t, 1, log.Count("differs from this node's MemoryBytes"))
+		require.NotContains(t, diagnosed(t, n)+log.String(), sizing.SetCommand(sizing.Minimum))
 	})
 }

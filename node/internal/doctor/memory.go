@@ -31,21 +31,27 @@ func (e *examination) replicaViews() []*nodeView {
 
 // checkMemorySetting reports each value of Config.MemoryBytes that is not in force.
 func (e *examination) checkMemorySetting() {
-	_, limit := e.memoryUsage()
+	state, limit := e.memoryUsage()
 	nodes := map[int64][]string{}
 	for _, v := range e.replicaViews() {
 		if v.MemoryBytes != 0 && v.MemoryBytes != limit {
 			nodes[v.MemoryBytes] = append(nodes[v.MemoryBytes], v.name)
 		}
 	}
+
 	inForce := "not set"
 	if limit != 0 {
 		inForce = sizing.Format(limit)
 	}
+
 	for _, want := range slices.Sorted(maps.Keys(nodes)) {
 		action := "Run '" + sizing.SetCommand(want) + "' if all voters and standbys have the memory for it, or change CLATTER_MEMORY_BYTES."
-		if e.Raft.ClusterVersion == version.First {
+		switch {
+		case e.Raft.ClusterVersion == version.First:
 			action = "Cluster version 1 has no such limit. A voter sets it once the upgrade is finalized."
+		case want < limit && sizing.Fills(state, want):
+			action = "Set CLATTER_MEMORY_BYTES to " + inForce + " there. Do not lower the cluster's limit now, " +
+				"because the state would fill it."
 		}
 		e.report(Warning, "memory_setting", action, "The cluster's memory_bytes is %s, but the configuration of %s has %s.",
 			inForce, strings.Join(nodes[want], ", "), sizing.Format(want))

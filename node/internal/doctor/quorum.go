@@ -19,7 +19,7 @@ func (e *examination) checkQuorum() {
 	if v := e.restorer(); v != nil {
 		e.report(Error, "restore", e.restoreAdvice(v),
 			"All calls wait until %s has restored the new cluster from the backup store: %s.",
-			v.name, sensitive(cmp.Or(v.Backups.Err, "the restore is under way")))
+			v.name, sensitive(cmp.Or(v.Backups.Err, "it is still examining the store or restoring from it")))
 		return
 	}
 	if why := e.suspension(); why != "" {
@@ -94,9 +94,12 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 		for _, name := range dead {
 			removals = append(removals, Command("voters remove", name))
 		}
+
+		// For a few seconds after a voter has stopped, the leader still counts it.
+		tolerates := min(e.Raft.Tolerates, max(0, (voters-1)/2-len(down)))
 		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. "+
 			"If it is gone for good, as after scaling down, start a new node, or run "+strings.Join(removals, " and then ")+".",
-			"Of the voters, %s down. The cluster tolerates %s.", namesAre(dead), display.Count(e.Raft.Tolerates, "more failure"))
+			"Of the voters, %s down. The cluster tolerates %s.", namesAre(dead), display.Count(tolerates, "more failure"))
 	case len(down) > 0: // see checkRefusals
 	case len(e.Raft.Superseded) > 0:
 		e.report(Warning, "superseded",

@@ -50,6 +50,19 @@ func TestDoctorReportsARefusalFromBothSidesAndNotAsALostVoter(t *testing.T) {
 	}
 }
 
+func TestDoctorCountsAStoppedVoterBeforeTheLeaderMissesIt(t *testing.T) {
+	t.Parallel()
+	e := healthyExamination()
+	e.Members[2].State = membership.StateFailed
+	require.Contains(t, e.diagnose()[0].Problem, "c is down. The cluster tolerates 0 more failures.")
+
+	e = healthyExamination()
+	e.Members[2].State, e.Members[3].Role, e.Raft.Tolerates = membership.StateFailed, RoleVoter, 2
+	e.Members = append(e.Members, e.Members[3])
+	e.Members[4].Name = "e"
+	require.Contains(t, e.diagnose()[0].Problem, "c is down. The cluster tolerates 1 more failure.")
+}
+
 func TestDoctorNamesAStoppedVoterBesideABlockedOne(t *testing.T) {
 	t.Parallel()
 	e := healthyExamination()

@@ -55,7 +55,7 @@ func (s *Setter) step(ctx context.Context) time.Duration {
 	case p.Cluster == s.settled:
 		if p.MemoryLimit != s.local { // until then, the replica may only lag behind what SetIfUnset has seen
 			s.local = p.MemoryLimit
-			s.compare(p.MemoryLimit)
+			s.compare(p.MemoryLimit, p.StateBytes)
 		}
 		return retryAfter
 	}
@@ -66,7 +66,7 @@ func (s *Setter) step(ctx context.Context) time.Duration {
 	s.settled, s.seen, s.local = p.Cluster, s.Want, p.MemoryLimit
 	switch {
 	case had != 0:
-		s.compare(had)
+		s.compare(had, p.StateBytes)
 	case sizing.Fills(p.StateBytes, s.Want):
 		s.Log.Warn("memory_bytes was set from this node's configuration, and the state already fills it: new tasks and data may be refused until it shrinks, "+
 			"also those of task handlers; if that holds up a backlog, make sure that the voters have the memory, and run the command",
@@ -77,8 +77,9 @@ func (s *Setter) step(ctx context.Context) time.Duration {
 	return retryAfter
 }
 
-// compare warns once of each limit that differs from the configured one.
-func (s *Setter) compare(limit int64) {
+// compare warns once of each limit that differs from the configured one. It names the command that sets the
+// configured one, unless that would lower the limit so far that the state fills it.
+func (s *Setter) compare(limit, state int64) {
 	if limit == s.seen {
 		return
 	}
@@ -86,8 +87,14 @@ func (s *Setter) compare(limit int64) {
 	if limit == s.Want {
 		return
 	}
-	s.Log.Warn("the cluster's memory_bytes differs from this node's MemoryBytes, and stays as it is: run the command, or change the configuration",
-		"memory_bytes", formatLimit(limit), "configured", sizing.Format(s.Want), "command", sizing.SetCommand(s.Want))
+
+	const differs = "the cluster's memory_bytes differs from this node's MemoryBytes, and stays as it is: "
+	log := s.Log.With("memory_bytes", formatLimit(limit), "configured", sizing.Format(s.Want))
+	if s.Want < limit && limit != sizing.Unset && sizing.Fills(state, s.Want) {
+		log.Warn(differs + "change the configuration, because the state would fill the configured limit")
+		return
+	}
+	log.Warn(differs+"run the command, or change the configuration", "command", sizing.SetCommand(s.Want))
 }
 
 // failed logs an error that needs an operator, and returns the time until the next attempt.
