@@ -89,7 +89,7 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 			pending[c.Entry.Key] = nil
 		}
 
-		// The changes of a resync are not transactions, so they are published together at the Synced that follows.
+		// The changes of a resync have no revision, so they are published at the Synced that follows, which has one.
 		if c.Kind != Synced && (!c.Last || c.Resynced) {
 			continue
 		}
