@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -49,9 +50,9 @@ func (e *examination) checkMemorySetting() {
 		switch {
 		case e.Raft.ClusterVersion == version.First:
 			action = "Cluster version 1 has no such limit. A voter sets it once the upgrade is finalized."
-		case want < limit && sizing.Fills(state, want):
-			action = "Set CLATTER_MEMORY_BYTES to " + inForce + " there. Do not lower the cluster's limit now, " +
-				"because the state would fill it."
+		case want < cmp.Or(limit, sizing.Unset) && sizing.Fills(state, want):
+			action = "Set CLATTER_MEMORY_BYTES to " + sizing.Format(cmp.Or(limit, sizing.RoomFor(state))) + " there, " +
+				"if all voters and standbys have the memory for it. The state would fill the configured limit."
 		}
 		e.report(Warning, "memory_setting", action, "The cluster's memory_bytes is %s, but the configuration of %s has %s.",
 			inForce, strings.Join(nodes[want], ", "), sizing.Format(want))

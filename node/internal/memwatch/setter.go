@@ -90,7 +90,7 @@ func (s *Setter) compare(limit, state int64) {
 
 	const differs = "the cluster's memory_bytes differs from this node's MemoryBytes, and stays as it is: "
 	log := s.Log.With("memory_bytes", formatLimit(limit), "configured", sizing.Format(s.Want))
-	if s.Want < limit && limit != sizing.Unset && sizing.Fills(state, s.Want) {
+	if s.Want < limit && sizing.Fills(state, s.Want) {
 		log.Warn(differs + "change the configuration, because the state would fill the configured limit")
 		return
 	}
