@@ -6,6 +6,7 @@ Scenarios steer it by annotations:
   Node       rig/power    "off" kills its pods, and ends its reports
   Pod        rig/kill     each new value kills the process, as a lack of memory would
 The image tag "missing" cannot be pulled, and "crash" exits at once.
+It does not serve "kubectl exec". Instead, the script WORK/exec/NAMESPACE/POD runs its arguments in that pod.
 """
 
 import base64
@@ -178,7 +179,8 @@ class Pod:
                 ["mount", "-o", "bind,ro" if mount.get("readOnly") else "bind", str(volumes[mount["name"]]), target]
             )
         user, group, extra = (self.security.get(key, 0) for key in ("runAsUser", "runAsGroup", "fsGroup"))
-        steps.append(["exec", "chroot", f"--userspec=+{user}:+{group}", f"--groups=+{extra}", str(self.root), "/app"])
+        chroot = ["chroot", f"--userspec=+{user}:+{group}", f"--groups=+{extra}", str(self.root)]
+        steps.append(["exec", *chroot, *self.container.get("command", ["/app"])])
         fields = {
             "metadata.name": self.meta["name"],
             "metadata.namespace": self.meta["namespace"],
@@ -190,7 +192,13 @@ class Pod:
             env[entry["name"]] = fields[source["fieldRef"]["fieldPath"]] if source else entry.get("value", "")
         self.say(f"starts {self.container['image']} at {self.ip} on {self.spec['nodeName']}")
         command = [*network.enter(self.net), "unshare", "--mount", "sh", "-ec", "\n".join(map(shlex.join, steps))]
-        return subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log)
+        process = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log)
+
+        enter = ["env", "-i", *map("=".join, env.items()), "nsenter", f"--target={process.pid}", "--mount", "--net"]
+        script = WORK / "exec" / self.meta["namespace"] / self.meta["name"]
+        script.parent.mkdir(parents=True, exist_ok=True)
+        script.write_text(f'exec {shlex.join(enter + chroot)} "$@"\n')
+        return process
 
     def probe(self, kind: str, process: subprocess.Popen[bytes]) -> None:
         probe = self.container[kind + "Probe"]

@@ -20,6 +20,11 @@ def commands(heading: str, example: Example) -> list[str]:
     return re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
 
 
+def setting(heading: str) -> str:
+    """Returns the line that a section adds to the manifest."""
+    return section(heading).split("```yaml")[1].split("```")[0].strip()
+
+
 def reasons(heading: str) -> list[str]:
     """Returns the logged reasons for which the table at POINTER leads to a section."""
     return re.findall(rf"^\| `(.*?)`.*\[{heading}\]", section("When no pod is ready"), re.MULTILINE)

@@ -17,6 +17,19 @@ Scenario = Callable[[Trial], None]
 SCENARIOS: dict[str, tuple[Scenario, Promise]] = {}
 RECREATE = (r"rollingUpdate: \{.*", "type: Recreate")
 NO_PRESTOP = (r" +lifecycle: .*\n", "")
+STORE_CLAIM = """---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: backups}
+spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}
+"""
+WITH_STORE = (
+    (r"( +- )\{name: CLATTER_DIR.*\n", r'\g<0>\1{name: CLATTER_BACKUP_DIR, value: "/backups"}\n'),
+    (r"( +- )\{name: CLATTER_DIR.*\n", r'\g<0>\1{name: CLATTER_BACKUP_RESTORE_MANUALLY, value: "true"}\n'),
+    (r"( +- )\{name: data, mountPath.*\n", r"\g<0>\1{name: backups, mountPath: /backups}\n"),
+    (r"( +- )\{name: secret, secret:.*\n", r"\g<0>\1{name: backups, persistentVolumeClaim: {claimName: backups}}\n"),
+    (r"\Z", STORE_CLAIM),
+)
 
 
 def scenario(promise: Promise, *examples: str) -> Callable[[Scenario], Scenario]:
@@ -315,8 +328,60 @@ def kill_all(t: Trial) -> None:
 def lose_volume(t: Trial) -> None:
     t.apply()
     for name in [p["metadata"]["name"] for p in t.pods()]:
-        t.kubectl(f"delete pvc/data-{name} pod/{name}")
+        t.shell(manual.commands("One volume is lost", t.example)[0].replace(f"{t.app}-1", name))
         t.settle()
+
+
+def lose_volumes(t: Trial, *ordinals: int, marker: str = manual.POINTER) -> None:
+    """Restarts three pods, some with empty volumes, and follows the manual up to the choice of a backup."""
+    t.scale(0)
+    t.kubectl("delete", *(f"pvc/data-{t.app}-{i}" for i in ordinals))
+    t.scale(3, settle=False)
+
+    t.await_advice("Most or all volumes are lost", marker)
+    t.shell(*manual.commands("Most or all volumes are lost", t.example))
+    t.edit(('(CLATTER_DIR, value: )"/data"', r'\1"/data/2"'))
+
+
+def require_no_problems(t: Trial) -> None:
+    t.wait("doctor to find no problems", lambda: t.clatter("doctor")[0] == 0)
+
+
+@scenario(Promise.RECOVERS, "stateful")
+def lose_two_volumes(t: Trial) -> None:
+    """Recovers from the third volume, and then scales up onto volumes that hold the lost cluster."""
+    t.apply()
+    t.scale(5)
+    t.scale(3)
+    t.backed_up = t.acknowledged  # The survivor may lack the last writes, but not these.
+    t.require(t.serves(), "writes fail")
+    lose_volumes(t, 1, 2)
+
+    start, recover, restore = manual.commands("Restoring a file", t.example)
+    service = t.manifest.read_text()
+    t.edit((r"( +)image: .*", r"\1image: registry.example/clatter\n\1" + manual.setting("Restoring a file")))
+    t.shell(start + recover + restore)
+
+    t.manifest.write_text(service)
+    t.shell(start)
+    t.settle()
+    t.scale(5)
+    require_no_problems(t)
+
+
+@scenario(Promise.RECOVERS, "stateful")
+def lose_all_volumes(t: Trial) -> None:
+    """The pods wait because of RestoreManually, until the user starts them from the backup store."""
+    t.apply(*WITH_STORE)
+    t.allow_one_setback()
+    lose_volumes(t, 0, 1, 2, marker="the new cluster serves no calls")
+
+    for value in ("false", "true"):
+        old = t.uids()
+        t.edit((r'(RESTORE_MANUALLY, value: )"\w+"', rf'\1"{value}"'))
+        t.shell(*manual.commands("Starting from the store", t.example))
+        t.settle(without=old)
+    require_no_problems(t)
 
 
 @scenario(Promise.SEAMLESS, "fleet")

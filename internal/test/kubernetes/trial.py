@@ -11,6 +11,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import manual
 import network
@@ -59,6 +60,7 @@ class Trial:
         self.backed_up = 0
         self.lost_backed_up = self.unserved = False
         self.notes: list[str] = []
+        self.manifest = self.home / Path(self.example.manifest).name  # the user's copy
 
     def say(self, text: str) -> None:
         print(now(), text, file=self.log)
@@ -97,7 +99,8 @@ class Trial:
         return self.run("env", *env, "clatter", *words.split())
 
     def shell(self, script: str) -> str:
-        """Runs commands on the user's machine."""
+        """Runs commands on the user's machine. The kubelet's scripts stand in for "kubectl exec"."""
+        script = re.sub(r"kubectl exec (\S+) --", rf"sh {WORK}/exec/{self.name}/\1", script)
         code, output = self.run(*network.enter(self.laptop), "sh", "-ec", script)
         self.require(code == 0, f"the user's commands failed: {output[-300:]}")
         return output
@@ -113,13 +116,13 @@ class Trial:
             finally:
                 tunnel.kill()
 
-    def await_advice(self, heading: str) -> None:
-        """Waits until a pod's log leads to a section of the manual."""
+    def await_advice(self, heading: str, marker: str = manual.POINTER) -> None:
+        """Waits until a pod logs a line with the marker, and with a reason that leads to a section of the manual."""
 
         def leads_there(pod: Object) -> bool:
             log = LOGS / self.name / f"{pod['metadata']['name']}.log"
             lines = log.read_text().rpartition("kubelet: starts")[2].splitlines() if log.exists() else []
-            return any(manual.POINTER in line and why in line for line in lines for why in manual.reasons(heading))
+            return any(marker in line and why in line for line in lines for why in manual.reasons(heading))
 
         self.wait(f"a log line that leads to {heading!r}", lambda: any(map(leads_there, self.pods())))
         self.require(not self.serves(10), "the pods serve without the manual's steps")
@@ -176,15 +179,21 @@ class Trial:
         port, path = self.example.port, self.example.path
         service = {"metadata": {"name": "load"}, "spec": {"selector": {"app": self.app}, "ports": [{"port": port}]}}
         call("POST", f"/api/v1/namespaces/{self.name}/services", service)
-        manifest = (CHECKOUT / "examples" / self.example.manifest).read_text()
-        for pattern, replacement in edits:
-            manifest, count = re.subn(pattern, replacement, manifest)
-            self.require(count > 0, f"the manifest has no {pattern}")
+        self.manifest.write_text((CHECKOUT / "examples" / self.example.manifest).read_text())
+        self.edit(*edits)
         self.kubectl(f"create secret generic {self.app} --from-literal=secret={self.secret}")
-        self.kubectl("apply --validate=strict --warnings-as-errors -f -", stdin=manifest)
+        self.kubectl("apply --validate=strict --warnings-as-errors -f -", stdin=self.manifest.read_text())
         spawn(self.load, port, path)
         if settle:
             self.settle()
+
+    def edit(self, *edits: tuple[str, str]) -> None:
+        """Replaces regular expressions in the user's copy of the manifest."""
+        manifest = self.manifest.read_text()
+        for pattern, replacement in edits:
+            manifest, count = re.subn(pattern, replacement, manifest)
+            self.require(count > 0, f"the manifest has no {pattern}")
+        self.manifest.write_text(manifest)
 
     def scale(self, replicas: int, settle: bool = True) -> None:
         self.kubectl(f"scale {self.workload} --replicas={replicas}")
