@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // A full cluster refuses a relay as it does any producer. But a handler that waits for its rows cannot
@@ -29,6 +31,23 @@ const allQueues = ""
 func (o *Outbox) markKey(queue string) string {
 	sum := sha256.Sum256([]byte(queue))
 	return fmt.Sprintf("%s/awaited/%x", o.key(receiptDir, o.table.header.Load().identity), sum[:8])
+}
+
+// keepMarked marks a queue from markAfter on, until stop is called. It works in the background, because a flush
+// needs only the database, and must not wait for a cluster that is out of reach.
+func (o *Outbox) keepMarked(ctx context.Context, queue string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var marking sync.WaitGroup
+	marking.Go(func() {
+		for wait.Sleep(ctx, markAfter) {
+			o.markAwaited(ctx, queue)
+		}
+	})
+
+	return func() {
+		cancel()
+		marking.Wait()
+	}
 }
 
 // markAwaited tells the relays that the handler of ctx waits for the rows of a queue.
