@@ -27,9 +27,15 @@ func scheduleNames(ctx context.Context, n *node.Node, args []string, _ string) (
 	return names
 }
 
-func schedulesTable(all []inspect.Schedule) *table {
-	t := newTable("QUEUE", "NAME", "SCHEDULE", "LAST TICK", "NEXT TICK", "STATE", "LAST OUTCOME")
+// schedulesTable shows the last outcome only on a terminal, because scripts read the state as a row's last field.
+func (a *app) schedulesTable(all []inspect.Schedule) *table {
+	columns := []string{"QUEUE", "NAME", "SCHEDULE", "LAST TICK", "NEXT TICK", "STATE"}
+	if isTerminal(a.stdout) {
+		columns = append(columns, "LAST OUTCOME")
+	}
+	t := newTable(columns...)
 	t.empty = "No schedules."
+
 	for _, s := range all {
 		state := cell{text: "active"}
 		if s.Paused {
@@ -37,7 +43,8 @@ func schedulesTable(all []inspect.Schedule) *table {
 		} else if s.Overdue {
 			state = cell{"overdue", red}
 		}
-		t.add(s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, stateCell(s.LastRun.State))
+		row := []any{s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, stateCell(s.LastRun.State)}
+		t.add(row[:len(columns)]...)
 	}
 	return t
 }
@@ -51,7 +58,7 @@ func schedulesListCommand(a *app, name string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.print(all, schedulesTable(all))
+			return a.print(all, a.schedulesTable(all))
 		})),
 	}
 }

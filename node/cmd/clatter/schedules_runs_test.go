@@ -30,7 +30,7 @@ func TestAScheduleShowsItsRunsAndDoctorNotesAFailedOne(t *testing.T) {
 		dead := m.kept("dead")[0]
 		const rows = `^TICK.*\n\S+ +done .*\n\S+ +dead +%s +no\\ttemplate\n\S+ +skipped +- +2 ticks .* task %[1]s .*\n$`
 		require.Regexp(p, fmt.Sprintf(rows, dead), m.exits(exitOK, "schedules", "runs", "mail", "digest").stdout)
-		require.Regexp(p, `STATE +LAST OUTCOME\n.* paused +dead\n`, m.exits(exitOK, "schedules", "list").stdout)
+		require.Regexp(p, `"last_run": \{[^}]*"state": "dead"`, m.exits(exitOK, "schedules", "list", "-o=json").stdout)
 
 		// The schedule remembers the outcome of a task that is gone.
 		m.exits(exitOK, "tasks", "purge", "mail", "-y")

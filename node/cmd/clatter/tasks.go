@@ -79,7 +79,7 @@ func tasksListCommand(a *app) *cobra.Command {
 		if page.Next != "" && !a.wantsJSON() {
 			a.note("There may be more: add --from %s, or --limit 0 for all.", page.Next)
 		}
-		if search.Key != "" && len(search.States) == 0 {
+		if search.Key != "" && len(search.States) == 0 && !a.wantsJSON() {
 			return a.noteFinishedMatches(ctx, in, args[0], search, page.Tasks)
 		}
 		return nil
