@@ -141,6 +141,8 @@ func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args ar
 	if err := body.Decode(&args); err != nil {
 		return args, fmt.Errorf("%w: the body of the action: %v", consensus.ErrInvalid, err)
 	}
-	args.Tasks.readValues = d.authorize(r, ReadValues) == nil
+	if args.Tasks.hasTexts() {
+		args.Tasks.readValues = d.authorize(r, ReadValues) == nil
+	}
 	return args, nil
 }

@@ -148,7 +148,7 @@ type taskSelection struct {
 	Payload *string `json:"payload"`
 	Limit   *int    `json:"limit"` // the number of matches that the user has confirmed
 
-	readValues bool // the sender has ReadValues; admitAction sets it
+	readValues bool // the sender has ReadValues; admitAction asks only if there are texts
 }
 
 func (s taskSelection) hasTexts() bool { return s.Error != nil || s.Payload != nil }
