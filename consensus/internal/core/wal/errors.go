@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -64,11 +63,19 @@ func (e *FullError) Error() string {
 func (e *FullError) Unwrap() error { return e.Err }
 
 // withoutOldName removes a segment's former name from an error. An open file keeps the name under which
-// it was created or recycled, although that no longer exists.
-func withoutOldName(err error) error {
+// it was created or recycled, although that no longer exists. path is the present name.
+func withoutOldName(err error, path string) error {
 	e, ok := err.(*fs.PathError)
 	if ok && (filepath.Base(e.Path) == segmentTmp || filepath.Ext(e.Path) == spareSuffix || isSegment(e.Path)) {
-		return os.NewSyscallError(e.Op, e.Err)
+		return namelessError{&fs.PathError{Op: e.Op, Path: path, Err: e.Err}}
 	}
 	return err
 }
+
+// namelessError leaves the path out of its text, because the error that wraps it names the file.
+// Callers still find the *fs.PathError.
+type namelessError struct{ cause *fs.PathError }
+
+func (e namelessError) Error() string { return e.cause.Op + ": " + e.cause.Err.Error() }
+
+func (e namelessError) Unwrap() error { return e.cause }

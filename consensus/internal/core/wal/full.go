@@ -13,7 +13,7 @@ func (l *Log) unwritten(s *segment, to int64, err error) error {
 		return l.poison("write", s.path, err)
 	}
 	s.soiled = max(s.soiled, to)
-	return &FullError{File: s.path, Err: withoutOldName(err)}
+	return &FullError{File: s.path, Err: withoutOldName(err, s.path)}
 }
 
 // wipe brings the zeros back behind the last frame. They are durable before anything else is written:

@@ -254,7 +254,7 @@ func (l *Log) poison(what, path string, cause error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.broken == nil {
-		l.broken = fmt.Errorf("%s %s: %w: %w", what, path, withoutOldName(cause), ErrPoisoned)
+		l.broken = fmt.Errorf("%s %s: %w: %w", what, path, withoutOldName(cause, path), ErrPoisoned)
 	}
 	return l.broken
 }

@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -234,4 +235,8 @@ func TestADiskErrorNamesOnlyAFileThatExists(t *testing.T) {
 	err := appendNext(l, 10)
 	require.ErrorContains(t, err, segmentName(1))
 	require.NotContains(t, err.Error(), segmentTmp)
+
+	var cause *fs.PathError
+	require.ErrorAs(t, err, &cause, "a program tells a disk error by this type")
+	require.Equal(t, l.segs[0].path, cause.Path)
 }

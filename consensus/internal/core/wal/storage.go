@@ -271,7 +271,7 @@ func (c *cursor) want(n int) error {
 	s := c.segs[0]
 	b := make([]byte, min(max(int64(n), readAhead), s.end-c.off))
 	if _, err := s.file.ReadAt(b, c.off); err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read %s at %d: %w", s.path, c.off, withoutOldName(err))
+		return fmt.Errorf("read %s at %d: %w", s.path, c.off, withoutOldName(err, s.path))
 	}
 	c.ahead = b
 	return nil
