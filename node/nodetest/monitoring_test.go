@@ -516,7 +516,7 @@ func TestMonitoringNamesWhatHoldsAStuckCluster(t *testing.T) {
 	rules, err := filepath.Abs("../alerts.yml")
 	require.NoError(t, err)
 	firing := []object{{
-		"exp_labels": object{"job": "shop", "severity": "critical", "holder": "queue", "name": `a"b`},
+		"exp_labels": object{"job": "shop", "severity": "critical", "holder": "queue", "holder_name": `a"b`},
 		"exp_annotations": object{
 			"runbook_url": "https://github.com/clatter-go/clatter/blob/main/docs/runbooks/full-cluster.md#if-the-cluster-is-stuck",
 			"summary":     `The cluster shop is stuck: its memory is full and does not drain. 40MiB are held by queue "a\"b".`,
@@ -528,7 +528,7 @@ func TestMonitoringNamesWhatHoldsAStuckCluster(t *testing.T) {
 	doc, err := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{{
 		"interval": "30s",
 		"input_series": []object{
-			{"series": `clatter_memory_stuck_bytes{job="shop",instance="n0",holder="queue",name="a\"b"}`, "values": "41943040+0x3 stale"},
+			{"series": `clatter_memory_stuck_bytes{job="shop",instance="n0",holder="queue",holder_name="a\"b"}`, "values": "41943040+0x3 stale"},
 			{"series": `clatter_state_stale{job="shop",instance="n0"}`, "values": "0 0 1 0 0 0 0"},
 			{"series": `clatter_memory_stuck_bytes{job="shop",instance="isolated",holder="keys"}`, "values": "1+0x6"},
 			{"series": `clatter_state_stale{job="shop",instance="isolated"}`, "values": "1+0x6"},
