@@ -166,6 +166,9 @@ func (a args) filter() command.TaskFilter {
 	if a.has("kept") {
 		states |= command.KeptKeys
 	}
+	if a.has("pastwindow") {
+		states |= command.PastWindow
+	}
 	return command.TaskFilter{
 		States: states, OrderKey: a.option("order", ""), Older: a.duration("older"), IDs: a.ids("ids"),
 		Err: a.option("error", ""), Payload: a.option("payload", ""),

@@ -201,6 +201,26 @@ func TestAKeptKeyMatchesOnlyIfTheFilterNamesStates(t *testing.T) {
 	})
 }
 
+func TestAKeyFindsASuccessAfterItsWindowOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q := openShipping(t, nodetest.Single(t), "orders", workqueue.Config{})
+		q.work()
+		id := q.run(shipment{}, workqueue.Unique("order/1", time.Minute))
+		recent := workqueue.Filter{Key: "order/1", States: []string{"done"}}
+		q.finds(recent, id)
+
+		time.Sleep(2 * time.Minute)
+		q.finds(recent)
+		q.changed(0)(q.Purge(t.Context(), recent))
+
+		ever := recent
+		ever.PastWindow = true
+		q.finds(ever, id)
+		q.changed(1)(q.Purge(t.Context(), ever))
+	})
+}
+
 func TestPayloadsAreKeptOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

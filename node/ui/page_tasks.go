@@ -34,19 +34,21 @@ func (r request) visibleTask(t inspect.Task) inspect.Task {
 	return t.Redacted()
 }
 
-// states returns the states that a request asks for. It names all of them by default, because only then does a key
-// find the finished tasks that have kept it.
-func (r request) states() []string {
+// search returns the search for the states and the page that a request asks for. It names all states by default,
+// because only then does a key find the finished tasks that have kept it.
+func (r request) search() inspect.Search {
+	s := inspect.Search{States: inspect.States, From: r.Get("after"), PastWindow: true}
 	if r.Has("state") {
-		return r.Values["state"]
+		s.States = r.Values["state"]
 	}
-	return inspect.States
+	return s
 }
 
 // tasks lists a queue by state, and by a text that is a task's ID or one of its keys. The pages send texts to
 // searchTasks instead, which keeps them out of the URL.
 func (d *dashboard) tasks(ctx context.Context, r request) (any, error) {
-	search := inspect.Search{States: r.states(), Key: r.Get("text"), From: r.Get("after"), Limit: listedTasks}
+	search := r.search()
+	search.Key, search.Limit = r.Get("text"), listedTasks
 	return d.listTasks(ctx, r, search)
 }
 
@@ -180,7 +182,7 @@ func (s taskSelection) check() error {
 
 // filter returns the filter of a selection that has passed check.
 func (s taskSelection) filter() workqueue.Filter {
-	f := workqueue.Filter{IDs: s.IDs, States: inspect.States, Key: s.Key}
+	f := workqueue.Filter{IDs: s.IDs, States: inspect.States, Key: s.Key, PastWindow: true}
 	if s.State != "" {
 		f.States = []string{s.State}
 	}

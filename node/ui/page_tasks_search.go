@@ -37,7 +37,7 @@ func (d *dashboard) searchOf(r request) (inspect.Search, error) {
 			consensus.ErrInvalid, searchHeader)
 	}
 
-	s := inspect.Search{States: r.states(), From: r.Get("after")}
+	s := r.search()
 	fields := map[string]*string{"key": &s.Key, "error": &s.Err, "payload": &s.Payload}
 	for name, values := range texts {
 		field, ok := fields[name]
@@ -92,7 +92,7 @@ func (d *dashboard) countErrors(ctx context.Context, r request) (any, error) {
 	if !r.readValues {
 		return nil, errTextsNeedValues
 	}
-	return d.tally(ctx, r, inspect.Search{States: r.states(), From: r.Get("after")})
+	return d.tally(ctx, r, r.search())
 }
 
 func (d *dashboard) tally(ctx context.Context, r request, s inspect.Search) (inspect.Tally, error) {

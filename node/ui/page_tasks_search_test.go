@@ -29,7 +29,7 @@ import (
 )
 
 // settleOrders runs a task in the queue "orders" for each outcome, which is "ok" or the error that it dies with.
-// Task i has the payload "item-i" and the unique key "order/i".
+// Task i has the payload "item-i" and the unique key "order/i", whose window has passed.
 func settleOrders(t *testing.T, n *node.Node, outcomes ...string) (q *workqueue.Queue[string], ids []string) {
 	t.Helper()
 	q, err := workqueue.Open[string](n, "orders", workqueue.Config{})
@@ -39,7 +39,7 @@ func settleOrders(t *testing.T, n *node.Node, outcomes ...string) (q *workqueue.
 	for i, outcome := range outcomes {
 		payload := fmt.Sprint("item-", i)
 		outcomeOf[payload] = outcome
-		id, err := q.Submit(t.Context(), payload, workqueue.Unique(fmt.Sprint("order/", i), 0))
+		id, err := q.Submit(t.Context(), payload, workqueue.Unique(fmt.Sprint("order/", i), time.Second))
 		require.NoError(t, err)
 		ids = append(ids, string(id))
 	}
@@ -61,6 +61,8 @@ func settleOrders(t *testing.T, n *node.Node, outcomes ...string) (q *workqueue.
 	}
 	stop()
 	require.NoError(t, <-stopped)
+
+	time.Sleep(2 * time.Second)
 	return q, ids
 }
 

@@ -66,7 +66,7 @@ func tasksListCommand(a *app) *cobra.Command {
 		if history && len(search.States) == 0 {
 			search.States = inspect.States
 		}
-		search.States = expandAll(search.States, inspect.States)
+		search.States, search.PastWindow = expandAll(search.States, inspect.States), history
 
 		page, err := a.searchTasks(ctx, in, args[0], search)
 		if err != nil {

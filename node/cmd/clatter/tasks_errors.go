@@ -33,7 +33,7 @@ of an error, give any part of its text to --error of those commands.`,
 		}
 
 		expanded := search
-		expanded.States = expandAll(search.States, inspect.States)
+		expanded.States, expanded.PastWindow = expandAll(search.States, inspect.States), namesAllStates(search.States)
 		tally, err := a.tallyTasks(ctx, in, args[0], expanded)
 		if err != nil {
 			return err

@@ -98,6 +98,7 @@ func (a *app) noteFinishedMatches(ctx context.Context, in *inspect.Inspector, qu
 	}
 
 	s.States, s.Payloads, s.Limit = []string{"done", "discarded", "cancelled"}, false, len(listed)+1
+	s.PastWindow = true
 	finished, _ := a.searchTasks(ctx, in, queue, s)
 	for _, t := range finished.Tasks {
 		holdsKey := t.FairKey == s.Key || t.UniqueKey == s.Key // so a later page has it

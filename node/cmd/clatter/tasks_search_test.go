@@ -52,6 +52,18 @@ func TestATaskIsFoundByItsKeyOrTextAfterItHasFinished(t *testing.T) {
 	})
 }
 
+func TestOnlyAllStatesFindASuccessAfterItsWindow(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		m := newMailRig(p)
+		done := m.attempt("first", nil, workqueue.Unique("order/4711", time.Minute))
+		time.Sleep(2 * time.Minute)
+
+		require.Empty(p, m.listed("--key=order/4711", "--state=done"))
+		require.Contains(p, m.exits(exitOK, "tasks", "list", "mail", "--key=order/4711").stderr, "--state all")
+		require.Equal(p, []string{done}, m.listed("--key=order/4711", "--state=all"))
+	})
+}
+
 func TestAChangeByTextTouchesOnlyItsMatches(t *testing.T) {
 	onPlatform(t, func(p *platform) {
 		m := newMailRig(p)

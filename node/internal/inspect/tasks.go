@@ -97,8 +97,9 @@ type Search struct {
 	From   string        // Page.Next of the previous page
 	Limit  int           // default 100, at most MaxPage
 
-	OrderKey  string // default any
-	Purgeable bool   // without the tasks that a worker still has, even if they are cancelled
+	OrderKey   string // default any
+	PastWindow bool   // as in [workqueue.Filter]
+	Purgeable  bool   // without the tasks that a worker still has, even if they are cancelled
 
 	Newest   bool // the newest first
 	Payloads bool // with payloads and results
@@ -150,6 +151,9 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	if len(s.States) > 0 {
 		states = s.States
 		q.Filter.States = command.KeptKeys
+		if s.PastWindow {
+			q.Filter.States |= command.PastWindow
+		}
 	}
 	for _, state := range states {
 		mask, ok := command.TaskStates(state)

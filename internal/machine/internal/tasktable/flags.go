@@ -8,6 +8,7 @@ type flags uint8
 const (
 	flagUnconfirmed  flags = 1 << iota // its worker has yet to send EndReceived, or see leftRunning
 	flagErrorOmitted                   // there was no memory for its last error; see omitsError
+	flagHadWindow                      // it has succeeded, and its unique key had a window; see hadUniqueKey
 	flagDeferred                       // it is counted in queue.deferred; not stored
 )
 

@@ -38,7 +38,7 @@ func keptAs(key, kept string) bool {
 
 // keepKeys copies the keys of a task that is ending. To save memory they share one string, which has a byte with
 // the length of the order key, then that key, and then the unique key.
-func (t *Table) keepKeys(x *task) {
+func (t *Table) keepKeys(x *task, how command.TaskState) {
 	if !t.seventh() {
 		return
 	}
@@ -50,6 +50,9 @@ func (t *Table) keepKeys(x *task) {
 	if order != "" || unique != "" {
 		x.more.keys = new(string(rune(len(order))) + order + unique)
 	}
+
+	u := x.uniqueRecord()
+	x.more.flags.set(flagHadWindow, u != nil && u.until != 0 && how != command.StateCancelled)
 }
 
 // keptKeys returns what keepKeys has stored.
@@ -74,13 +77,32 @@ func (x *task) hasOrderKey(key string, states uint64) bool {
 	return states&command.KeptKeys != 0 && keptAs(key, order)
 }
 
-// uniqueKey returns the unique key that a task has or had.
-func (x *task) uniqueKey() string {
+// hadUniqueKey reports whether key, which is not empty, is a unique key that the task has kept and states asks for.
+func (x *task) hadUniqueKey(key string, states uint64) bool {
+	if _, unique := x.keptKeys(); !keptAs(key, unique) {
+		return false
+	}
+	if x.more.flags.has(flagHadWindow) {
+		return states&command.PastWindow != 0
+	}
+	return states&command.KeptKeys != 0
+}
+
+// uniqueRecord returns the record of the unique key that a task holds or remembers, or nil.
+func (x *task) uniqueRecord() *unique {
 	switch m := x.more; {
 	case m != nil && m.unique != nil:
-		return m.unique.key
-	case m != nil && m.memo != nil && m.memo.unique != nil:
-		return m.memo.unique.key
+		return m.unique
+	case m != nil && m.memo != nil:
+		return m.memo.unique
+	}
+	return nil
+}
+
+// uniqueKey returns the unique key that a task has or had.
+func (x *task) uniqueKey() string {
+	if u := x.uniqueRecord(); u != nil {
+		return u.key
 	}
 
 	_, unique := x.keptKeys()

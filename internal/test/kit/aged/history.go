@@ -9,8 +9,8 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// taskHistory leaves a finished task that keeps its keys and its payload, and a schedule whose run has outlived its
-// task.
+// taskHistory leaves a finished task that keeps its keys and its payload, one whose unique key had a window, and a
+// schedule whose run has outlived its task.
 func (b *builder) taskHistory() {
 	if b.version < version.Seventh {
 		return
@@ -21,6 +21,10 @@ func (b *builder) taskHistory() {
 	longKey := strings.Repeat("long/", 20)
 	kept := b.submit(queue, command.TaskSpec{Payload: []byte("kept"), OrderKey: "order/4711", Unique: longKey})
 	b.do(b.app, command.OpCancelTask, &command.CancelTask{ID: kept[0]})
+
+	b.submit(queue, command.TaskSpec{Unique: "windowed", Window: uint64(time.Second)})
+	worker := b.open("worker")
+	b.finish(worker, queue, b.claim(worker, queue, 1)[0], command.End{How: command.EndDone})
 
 	cron := command.Cron{Queue: queue, Name: "nightly", Schedule: "@daily", New: true}
 	cron.CronDefinition = command.CronDefinition{Timing: 1, Options: 1}

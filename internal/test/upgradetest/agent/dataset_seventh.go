@@ -24,8 +24,11 @@ var longKey = strings.Repeat("customer/", 20)
 func fillKept(d *dataset) {
 	q := queue(d, "kept", wq.Config{KeepPayloads: true})
 	must(q.Submit(d.ctx, "order 4711", wq.OrderKey("order/4711"), wq.Unique(longKey, 0)))
-	must(q.Submit(d.ctx, "order 4712"))
+	must(q.Submit(d.ctx, "order 4712", wq.Unique("order/4712", time.Second)))
 	finishTasks(d, q, "order 4711", "order 4712")
+	for len(collect(q.List(d.ctx, wq.Filter{Key: "order/4712"}))) > 0 { // until its window has passed
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 func readKept(d *dataset) {
@@ -43,6 +46,11 @@ func readKept(d *dataset) {
 		check(found[0].Payload(&payload))
 		expectEqual("kept payload", payload, "order 4711")
 	}
+
+	windowed := wq.Filter{States: done, Key: "order/4712"}
+	expectEqual("tasks found after their window", len(collect(q.List(d.ctx, windowed))), 0)
+	windowed.PastWindow = true
+	expectEqual("tasks found with PastWindow", len(collect(q.List(d.ctx, windowed))), 1)
 }
 
 // useKept shows that the kept keys hold up no task.
