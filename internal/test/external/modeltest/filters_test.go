@@ -12,7 +12,7 @@ import (
 // drawFilter returns a filter that is likely to select x.
 func drawFilter(d dice, x *task) (f workqueue.Filter) {
 	for range 1 + d.IntN(2) {
-		switch d.IntN(10) {
+		switch d.IntN(11) {
 		case 0, 1:
 			f.IDs = []workqueue.TaskID{x.id}
 		case 2:
@@ -33,6 +33,8 @@ func drawFilter(d dice, x *task) (f workqueue.Filter) {
 			f.PayloadContains = strconv.Itoa(x.payload % 10)
 		case 9:
 			f.ErrContains = pick(d, "deadline", "e", cancelReason)
+		case 10:
+			f.Key, f.States, f.PastWindow = pick(d, "w0", "w1"), []string{"done"}, d.oneIn(2)
 		}
 	}
 	return f
@@ -56,6 +58,9 @@ func listSome(c *call) error {
 		info, ok := listed[x.id]
 		c.check(!ok || maySelect(f, x), "a filter selects only what it names", x, f)
 		c.check(!ok || strings.Contains(info.Err, f.ErrContains), "Filter.ErrContains", x, f, info.Err)
+
+		byWindowedKey := ok && info.State == "done" && x.window != 0 && f.Key == x.unique
+		c.check(!byWindowedKey || f.PastWindow || info.Unique != "", "Filter.PastWindow", x, f)
 	}
 	return nil
 }
