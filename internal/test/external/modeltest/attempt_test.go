@@ -158,9 +158,21 @@ func (m *model) end(a *attempt, b behavior, err error) {
 	case b != snoozes:
 		w.failures++
 	}
-	if cause == nil && err != nil && (b == snoozes || b == retries) && m.faults == 0 {
-		x.notBefore = now.Add(snooze)
+	if cause == nil && err != nil && (b == snoozes || b == retries) {
+		x.askedFor = now.Add(snooze)
+		if a.worker.kind != batch {
+			m.reportDelay(x)
+		}
 	}
+}
+
+// reportDelay is called when the handler of x returns. A delay that it has asked for counts only from then on,
+// because a fault can lose the outcome of a task whose batch is still running.
+func (m *model) reportDelay(x *task) {
+	if !x.askedFor.IsZero() && m.faults == 0 {
+		x.notBefore = x.askedFor
+	}
+	x.askedFor = time.Time{}
 }
 
 func (m *model) runs(x *task) bool {

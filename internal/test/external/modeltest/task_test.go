@@ -26,6 +26,7 @@ type work struct {
 type request struct {
 	payload               int
 	notBefore, deadline   time.Time
+	askedFor              time.Time // the end of a delay that its handler has yet to report
 	maxAttempts, priority int
 	timeout               time.Duration
 	text                  string

@@ -3,6 +3,7 @@ package modeltest
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -88,6 +89,13 @@ func (m *model) batchHandler(w *worker) workqueue.BatchHandler[int] {
 		}
 		wg.Wait()
 		defer m.lock()()
+		for _, x := range m.tasks {
+			inBatch := func(t *workqueue.BatchTask[int]) bool { return t.ID == x.id }
+			if x.queue == w.queue && slices.ContainsFunc(tasks, inBatch) {
+				m.reportDelay(x)
+			}
+		}
+
 		m.check(len(tasks) > 0 && len(tasks) <= w.queue.batch.Size, "Batch.Size", nil, len(tasks))
 		m.check(!overlaps || w.queue.workers.N > 1, "a Workers.N of 1 is strict", nil)
 		return nil
