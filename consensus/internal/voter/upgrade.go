@@ -86,6 +86,22 @@ func (o *office) bootstrapping() bool {
 	return v.versions.Fresh.Load() && v.genesis.Has(v.id) && (!v.genesis.Seeded || o.startsEmpty.Load())
 }
 
+// awaitsFirstVersion reports whether this replica leads a new cluster whose version it is about to set. A write
+// that overtook that step would follow the rules of version 1.
+func (v *Voter) awaitsFirstVersion() bool {
+	o := v.office()
+	if o == nil || v.versions.Cluster() > version.First {
+		return false
+	}
+
+	select {
+	case <-o.versionSettled:
+		return false
+	default:
+		return o.bootstrapping()
+	}
+}
+
 // step raises the version to the highest that all members support, if no node has blocked that
 // version for long enough. Failed members count too, because they may only be cut off.
 func (u *upgrader) step(ctx context.Context) {
