@@ -1,8 +1,10 @@
 package machine
 
 import (
+	"encoding/hex"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -54,4 +56,16 @@ func historyText(tasks []command.TaskInfo) (text string) {
 		text += fmt.Sprintf("\n    %d %s payload %q order %q unique %q end %d", x.ID, x.State, x.Payload, x.OrderKey, x.Details.UniqueKey, x.Details.End)
 	}
 	return text
+}
+
+// payload returns the bytes of a word, or those that it spells in hexadecimal after "0x".
+func (a args) payload(word string) []byte {
+	digits, ok := strings.CutPrefix(word, "0x")
+	if !ok {
+		return []byte(word)
+	}
+
+	b, err := hex.DecodeString(digits)
+	require.NoError(a.t, err)
+	return b
 }

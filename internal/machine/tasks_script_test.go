@@ -25,7 +25,7 @@ func init() {
 				continue
 			}
 			c.Tasks = append(c.Tasks, command.TaskSpec{
-				Payload: []byte(w), Delay: a.duration("delay"), Priority: uint8(a.number(a.option("priority", "0"))), Deadline: a.duration("deadline"),
+				Payload: a.payload(w), Delay: a.duration("delay"), Priority: uint8(a.number(a.option("priority", "0"))), Deadline: a.duration("deadline"),
 				Unique: a.option("unique", ""), Window: a.duration("window"), OrderKey: a.option("order", ""),
 				Needs: a.list("needs"), Soft: a.has("soft"), After: a.ids("after"), FairKey: a.option("fair", ""), UntilStart: a.has("untilstart"),
 				Own: command.Allowance{Attempts: uint32(a.number(a.option("attempts", "0"))), Timeout: a.duration("timeout")},
