@@ -11,22 +11,24 @@ import (
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// beginUntilLeader starts three voters, and returns as soon as one of them leads. The leader has yet to ask the
+// beginUntilLeader starts the voters, and returns as soon as one of them leads. The leader has yet to ask the
 // others for their build levels.
-func beginUntilLeader(t *testing.T) (u upgrading, leader int) {
-	u = upgrading{nodetest.Empty(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond})), t, 3}
-	for i := range 3 {
+func beginUntilLeader(t *testing.T, voters int) (u upgrading, leader int) {
+	allVote := nodetest.Configure(func(_ int, c *node.Config) { c.Voters = voters })
+	u = upgrading{nodetest.Empty(t, voters, allVote, nodetest.Links(memnet.Rule{Delay: time.Millisecond})), t, voters}
+	for i := range voters {
 		require.NoError(t, u.Begin(t.Context(), i))
 	}
 
 	for ctx := u.ctx(); ; time.Sleep(100 * time.Microsecond) {
 		require.NoError(t, ctx.Err())
-		for i := range 3 {
+		for i := range voters {
 			if s := u.status(i); s.Leader == u.Node(i).Name() {
 				return u, i
 			}
@@ -38,7 +40,7 @@ func TestATaskThatEndsBeforeANewClusterIsReadyIsNotMissed(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u, leader := beginUntilLeader(t)
+		u, leader := beginUntilLeader(t, 3)
 		u.Isolate((leader + 1) % 3)
 		defer time.AfterFunc(200*time.Millisecond, u.Heal).Stop()
 
@@ -63,7 +65,7 @@ func TestANewClusterThatLosesAVoterBeforeItHasAVersionServes(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u, leader := beginUntilLeader(t)
+		u, leader := beginUntilLeader(t, 3)
 		u.Crash((leader + 1) % 3)
 
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -71,5 +73,27 @@ func TestANewClusterThatLosesAVoterBeforeItHasAVersionServes(t *testing.T) {
 		_, err := u.Node(leader).KV("").Put(ctx, "first", nil)
 		require.NoError(t, err)
 		require.Equal(t, version.First, u.status(leader).ClusterVersion)
+	})
+}
+
+func TestALaterLeaderOfAClusterAtVersion1OpensSessionsAtOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		u, leader := beginUntilLeader(t, 5)
+		u.Crash((leader + 1) % 5)
+		n := u.Node((leader + 2) % 5)
+		_, err := n.KV("").Put(u.ctx(), "first", nil)
+		require.NoError(t, err)
+		time.Sleep(10 * time.Second)
+
+		u.Crash(leader)
+		_, err = n.KV("").Put(u.ctx(), "second", nil)
+		require.NoError(t, err)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err = n.Session(ctx, 10*time.Second)
+		require.NoError(t, err)
 	})
 }

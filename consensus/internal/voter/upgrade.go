@@ -90,7 +90,7 @@ func (o *office) bootstrapping() bool {
 // that overtook that step would follow the rules of version 1.
 func (v *Voter) awaitsFirstVersion() bool {
 	o := v.office()
-	if o == nil || v.versions.Cluster() > version.First {
+	if o == nil || v.versions.Cluster() > version.First || !o.bootstrapping() {
 		return false
 	}
 
@@ -98,8 +98,12 @@ func (v *Voter) awaitsFirstVersion() bool {
 	case <-o.versionSettled:
 		return false
 	default:
-		return o.bootstrapping()
 	}
+
+	// Each leader tries again, but a cluster that is already in use must not wait after every election.
+	v.state.mu.Lock()
+	defer v.state.mu.Unlock()
+	return time.Duration(v.state.clock) < config.VersionGrace(v.cfg.Pace)
 }
 
 // step raises the version to the highest that all members support, if no node has blocked that
