@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ const (
 	maxBackoff   = time.Minute
 	maxPause     = time.Hour       // a run that waits is looked at this often, in case a wake-up was lost
 	blockedPause = 2 * time.Second // until a run that this worker cannot take is offered again
+	neverStuck   = math.MaxInt64   // as the limit of a refusal
 
 	maxOverloadPause = 30 * time.Second // the longest that the queue delays a task after a refusal at a limit
 )
@@ -48,6 +50,12 @@ func (s *Saga[T]) attempt(ctx context.Context, r *record) move {
 	if blocked != "" {
 		return move{changed: r.block(blocked, now, s.cfg.StuckAfter), pause: jitter(blockedPause)}
 	}
+
+	// During a rolling deploy, another worker can keep the fields. After a rollback none can, so this refusal ends.
+	if name := s.lacksStepAndFields(r); name != "" && r.BlockedFor < s.cfg.StuckAfter {
+		return move{changed: r.block(waitingForStep(name), now, neverStuck), pause: jitter(blockedPause)}
+	}
+
 	unblocked := r.Blocked != ""
 	r.Blocked = ""
 	if s.skipNilUndos(r) { // the run was turned back without knowledge of its steps
@@ -162,6 +170,7 @@ func (s *Saga[T]) apply(r *record, o *outcome) move {
 	switch {
 	case f == nil:
 		r.State = o.state
+		r.BlockedFor = 0 // earlier refusals say nothing about who knows the fields of this state
 		if r.At == len(r.Steps)-1 || !r.expire(now.Add(-s.clock.ahead())) {
 			r.advance()
 		}
@@ -216,7 +225,7 @@ func (s *Saga[T]) admit(r *record) (state T, blocked string) {
 		step, known := s.steps[name]
 		switch needed, undo := r.needs(i); {
 		case needed && !known:
-			return state, "waiting for a worker that has step " + display.Quote(name)
+			return state, waitingForStep(name)
 		case undo && step.Undo == nil:
 			return state, "waiting for a worker that has the Undo of step " + display.Quote(name)
 		}
@@ -230,6 +239,10 @@ func (s *Saga[T]) admit(r *record) (state T, blocked string) {
 		return state, clip("waiting for a worker that can "+err.Error(), maxText)
 	}
 	return state, ""
+}
+
+func waitingForStep(name string) string {
+	return "waiting for a worker that has step " + display.Quote(name)
 }
 
 // skipNilUndos moves a run that is going back past the steps that have nothing to undo, including those that

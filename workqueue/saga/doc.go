@@ -31,7 +31,8 @@
 // started with. A worker that lacks a step or an Undo which the run may still need, or that cannot
 // decode its state, leaves the run to other workers and says so in [Run].Err. If none takes it within
 // [Config].StuckAfter, the run is [Stuck]. State is encoded like the payload of a [workqueue.Queue]:
-// unexported fields are dropped, and a worker drops the fields that its type does not have.
+// unexported fields are dropped, and a worker drops the fields that its type does not have. If it also
+// lacks a step that the run has passed, it first leaves the run to other workers for StuckAfter.
 //
 // A run that has not reached a removed step can still be aborted. A wait that is added to a step also
 // applies to runs under way. If a wait is removed, skip its step in the runs that have it ahead.

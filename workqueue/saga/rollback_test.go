@@ -1,6 +1,7 @@
 package saga_test
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"testing"
@@ -108,4 +109,77 @@ func TestAWorkerWarnsBeforeItErasesAField(t *testing.T) {
 		require.Contains(t, log.String(), "run=o3 step=a fields=Lines.Coupon others=1")
 		require.NotContains(t, log.String(), "SPRING")
 	})
+}
+
+// One deploy adds the step "coupon", which has no Undo, and the field that it sets.
+type (
+	plainOrder      struct{ Price, Charged int }
+	discountedOrder struct{ Price, Charged, Discount int }
+)
+
+func openBothDeploys(t *testing.T, n *node.Node) (*saga.Saga[plainOrder], *saga.Saga[discountedOrder]) {
+	cfg := saga.Config{StuckAfter: time.Minute}
+	older, err := saga.Open(n, "orders", cfg,
+		saga.Step[plainOrder]{Name: "charge", Delay: 5 * time.Second, Do: func(_ context.Context, _ saga.Call, o *plainOrder) error {
+			o.Charged = o.Price
+			return nil
+		}})
+	require.NoError(t, err)
+
+	newer, err := saga.Open(n, "orders", cfg,
+		saga.Step[discountedOrder]{Name: "coupon", Do: func(_ context.Context, _ saga.Call, o *discountedOrder) error {
+			o.Discount = 30
+			return nil
+		}},
+		saga.Step[discountedOrder]{Name: "charge", Delay: 5 * time.Second, Do: func(_ context.Context, _ saga.Call, o *discountedOrder) error {
+			o.Charged = o.Price - o.Discount
+			return nil
+		}})
+	require.NoError(t, err)
+	return older, newer
+}
+
+func TestAWorkerThatLacksAStepAndItsFieldTakesTheRunOnlyAfterStuckAfter(t *testing.T) {
+	for name, c := range map[string]struct{ wasStuck, rolledBack bool }{
+		"rolling deploy":                 {},
+		"rolling deploy after a redrive": {wasStuck: true},
+		"rollback":                       {rolledBack: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, n *node.Node) {
+				ctx := t.Context()
+				older, newer := openBothDeploys(t, n)
+				require.NoError(t, newer.Start(ctx, "o1", discountedOrder{Price: 100}))
+				if c.wasStuck {
+					handleFor(t, older, 2*time.Minute)
+					require.NoError(t, newer.Redrive(ctx, "o1"))
+				}
+
+				handleFor(t, newer, time.Second)
+				handleFor(t, older, 45*time.Second)
+				run, err := newer.Get(ctx, "o1")
+				require.NoError(t, err)
+				require.Contains(t, run.Err, `waiting for a worker that has step "coupon"`)
+
+				want := discountedOrder{Price: 100, Charged: 70, Discount: 30}
+				if c.rolledBack {
+					want = discountedOrder{Price: 100, Charged: 100}
+					handleFor(t, older, 30*time.Second)
+				} else {
+					handleFor(t, newer, 5*time.Second)
+				}
+
+				run, err = newer.Get(ctx, "o1")
+				require.NoError(t, err)
+				require.Empty(t, unfinished(t, newer))
+				require.Equal(t, want, run.State)
+			})
+		})
+	}
+}
+
+func handleFor[T any](t *testing.T, s *saga.Saga[T], d time.Duration) {
+	stop := handle(t, s, 1)
+	time.Sleep(d)
+	stop()
 }

@@ -40,6 +40,17 @@ func decodeState[T any](b []byte) (state T, err error) {
 	return state, nil
 }
 
+// lacksStepAndFields returns a step of the run that this worker lacks, if T also lacks fields that hold data, because
+// that step may have set them. The state must have been decoded without an error.
+func (s *Saga[T]) lacksStepAndFields(r *record) string {
+	for _, name := range r.Steps {
+		if _, known := s.steps[name]; !known && len(wire.UnknownFields(r.State, reflect.TypeFor[*T]())) > 0 {
+			return name
+		}
+	}
+	return ""
+}
+
 // warnOfUnknownFields logs the fields of a run's state that T lacks, because a successful call stores the
 // state without them. The state must have been decoded without an error.
 func (s *Saga[T]) warnOfUnknownFields(r *record) {
