@@ -27,10 +27,8 @@ func spread(t *testing.T, n int, one func(t *testing.T, seed uint64) Stats) (sum
 	if _, err := fmt.Sscanf(os.Getenv("SIM_SHARD"), "%d/%d of %d", &shard, &shards, &count); err == nil {
 		runShard(t, count, shard, shards, one)
 	}
-	if n <= 1 {
-		for seed := range uint64(n) {
-			sum.add(one(t, *first+seed))
-		}
+	if n <= 1 { // a test that takes a fraction of -sim.seeds must run at least one
+		sum.add(one(t, *first))
 		return sum
 	}
 	t.Parallel()
