@@ -15,7 +15,7 @@
 //   - MsgProp: The leader batches commands and adds its own. It is an ordinary local proposal.
 //     Proposals are never forwarded.
 //   - A transfer of the leadership to a slow voter: Is requested again when Raft gives it up, for 5 s at
-//     most. It is an ordinary local request.
+//     most, while that voter answers. It is an ordinary local request.
 //   - Snapshot and unreachable reports: End a transfer, or signal a lost append. Success is also
 //     reported when the snapshot is not needed. They only change where the leader probes next. Only an
 //     acknowledgement advances the match index.

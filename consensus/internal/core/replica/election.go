@@ -51,9 +51,10 @@ func (r *Replica) ignoresPreVotes(term uint64) bool {
 type transfer struct{ to, until uint64 }
 
 // continueTransfer begins the transfer again if Raft has given it up too early. Raft ignores the
-// repetition of one that is in progress.
+// repetition of one that is in progress. A transfer stops all writes, so it does not wait for a silent target:
+// a slow disk delays neither the answers to heartbeats nor the requests for votes.
 func (r *Replica) continueTransfer() {
-	if r.mono < r.transfer.until && r.raw.BasicStatus().RaftState == raft.StateLeader {
+	if r.mono < r.transfer.until && r.late.answers(r.transfer.to) && r.raw.BasicStatus().RaftState == raft.StateLeader {
 		r.raw.TransferLeader(r.transfer.to)
 	}
 }

@@ -64,10 +64,10 @@ func (r *Replica) Late(delay uint64, missed int) {
 // PeerDelay returns the scheduling delay in ns that a peer reported with its last answer. reported is
 // false if the peer has not answered for longer than that delay explains, or if its build reports none.
 func (r *Replica) PeerDelay(id uint64) (delay uint64, reported bool) {
-	p := r.late.peers[id]
-	if p == nil || !r.late.excuses(p.unheard, r.late.allowance(p.delay)) {
+	if !r.late.answers(id) {
 		return 0, false
 	}
+	p := r.late.peers[id]
 	return p.delay, p.reported
 }
 
@@ -104,6 +104,12 @@ func (l *lateness) expiring(s unheard) bool { return s.given >= l.election-1 }
 // excuses reports whether s is shorter than an election timeout plus the allowance.
 func (l *lateness) excuses(s unheard, allowance uint64) bool {
 	return !l.expiring(s) || s.passed < l.election-1+int(allowance/l.tick)
+}
+
+// answers reports whether a peer was heard within an election timeout plus the allowance for its delay.
+func (l *lateness) answers(id uint64) bool {
+	p := l.peers[id]
+	return p != nil && l.excuses(p.unheard, l.allowance(p.delay))
 }
 
 // takesTick counts a tick, and reports whether Raft gets it.

@@ -219,7 +219,7 @@ func (r *Replica) Campaign() {
 
 // Transfer hands the leadership to a voter as soon as that voter has the whole log. Commands stay queued
 // meanwhile. The leader gives up after an election timeout, or after twice the time that the voter
-// takes for an append if that is longer. On other replicas it does nothing.
+// takes for an append if that is longer and the voter still answers. On other replicas it does nothing.
 func (r *Replica) Transfer(to uint64) {
 	defer r.contain("transfer the leadership")
 	// Or raft would pass the wish of a follower on to the leader.

@@ -145,6 +145,31 @@ func TestATransferOutlastsTheSyncsOfItsTarget(t *testing.T) {
 	require.True(t, c.nodes[2].Serving())
 }
 
+func TestATransferOutlastsTheVoteOfItsOnlySlowVoter(t *testing.T) {
+	c := newSlowCluster(t, 3)
+	c.slow(2*second, 2)
+	c.run(7 * second)
+	term := c.nodes[1].Term()
+
+	c.nodes[1].Transfer(2)
+	c.run(6 * second)
+	require.Equal(t, raft.StateLeader, c.nodes[2].state)
+	require.Equal(t, term+1, c.nodes[2].Term())
+}
+
+func TestATransferEndsWhenItsSlowTargetFails(t *testing.T) {
+	c := newSlowCluster(t, 3)
+	c.slow(2*second, 2)
+	c.run(7 * second)
+	leader := c.nodes[1]
+	applied := leader.m.Applied()
+
+	leader.Transfer(2)
+	c.cut[2] = true
+	c.run(second)
+	require.Greater(t, leader.m.Applied(), applied)
+}
+
 func TestAWriteOnASlowDiskTakesTwoSyncs(t *testing.T) {
 	c := newSlowCluster(t, 1)
 	c.slow(2*second, 1)
