@@ -5,8 +5,8 @@ module github.com/clatter-go/clatter/consensus/bft/replica/cmd/clatter-bft
 go 1.26.0
 
 require (
-	github.com/clatter-go/clatter v0.0.0-20270103155755-f172dd380777
-	github.com/clatter-go/clatter/consensus/bft/replica v0.0.0-20270103155755-f172dd380777
+	github.com/clatter-go/clatter v0.0.0-20270103160913-a37bf0e44725
+	github.com/clatter-go/clatter/consensus/bft/replica v0.0.0-20270103160913-a37bf0e44725
 	github.com/spf13/cobra v1.10.2
 	github.com/stretchr/testify v1.12.1
 )
