@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -134,7 +135,8 @@ func failover(ctx context.Context, b *bench) error {
 
 // killAndWrite returns the time from the kill until a caller at one of the other members has written.
 func (b *bench) killAndWrite(ctx context.Context, d *deployment) (time.Duration, error) {
-	time.Sleep(500 * time.Millisecond)
+	// Election timeouts run from the last heartbeat, and a fixed wait would always end at the same point between two.
+	time.Sleep(500*time.Millisecond + rand.N(200*time.Millisecond))
 	if err := d.findLeader(ctx); err != nil {
 		return 0, err
 	}
