@@ -18,7 +18,8 @@
 // An action is a JSON POST that must pass [http.CrossOriginProtection]. The content security policy
 // allows no inline script or style and no framing, and names are only ever shown as text.
 //
-// The texts of a task search travel in the header Clatter-Search, because proxies log URLs. A proxy must pass it on.
+// The texts of a task search travel in the header Clatter-Search, because proxies log URLs. Behind a proxy that
+// drops it, a search by key or ID uses the URL, and a search by error or payload fails.
 //
 // The pages need a browser from 2024 or later. They work by keyboard, and "/" moves to the search field.
 //

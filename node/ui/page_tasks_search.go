@@ -22,7 +22,8 @@ var errTextsNeedValues = fmt.Errorf("%w: errors and payloads can be searched onl
 	errForbidden, ReadValues)
 
 // searchOf returns the search that a request describes. It has at least one text, so a proxy that drops the header
-// cannot turn it into a list of all tasks.
+// cannot turn it into a list of all tasks. The page knows such a proxy by the header's name in the error, and then
+// sends a search by key alone in the URL.
 func (d *dashboard) searchOf(r request) (inspect.Search, error) {
 	// The check lets every GET pass, so it is shown a POST.
 	posted := *r.http
@@ -32,6 +33,9 @@ func (d *dashboard) searchOf(r request) (inspect.Search, error) {
 	}
 
 	texts, err := url.ParseQuery(r.http.Header.Get(searchHeader))
+	if len(texts) == 0 && r.Has("key") {
+		texts.Set("key", r.Get("key"))
+	}
 	if err != nil || len(texts) == 0 { // err would quote the header
 		return inspect.Search{}, fmt.Errorf("%w: the header %s is missing or malformed; a proxy must pass it on",
 			consensus.ErrInvalid, searchHeader)

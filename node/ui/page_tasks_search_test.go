@@ -148,6 +148,8 @@ func TestASearchNeedsATextAndTheSameOrigin(t *testing.T) {
 			}
 			require.Equal(t, http.StatusForbidden, c.search(view, "error=time", "Sec-Fetch-Site", "cross-site").Code, view)
 			require.Equal(t, http.StatusOK, c.search(view, "error=time", "Sec-Fetch-Site", "same-origin").Code, view)
+			require.Equal(t, http.StatusOK, c.search(view+"&key=a", "").Code, view)
+			require.Equal(t, http.StatusBadRequest, c.search(view+"&key=", "").Code, view)
 		}
 		require.Equal(t, http.StatusBadRequest, c.search("search?queue=orders&limit=26", "error=time").Code)
 	})

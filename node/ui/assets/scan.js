@@ -7,16 +7,25 @@ import {meter} from './widgets.js';
 
 /** @typedef {{key?: string, error?: string, payload?: string}} Texts */
 
+const HEADER = 'Clatter-Search';
+
 /**
- * getPart reads a view. The texts travel in a header, because proxies log URLs.
+ * getPart reads a view. The texts travel in a header, because proxies log URLs. If a proxy drops the header, a search
+ * by key alone uses the URL, as the names of keys and locks do.
  * @param {string} view
  * @param {Object} params
  * @param {Texts} texts
  * @param {AbortSignal[]} signals
  * @returns {Promise<Object>}
  */
-export function getPart(view, params, texts, ...signals) {
-  return get(view, params, AbortSignal.any(signals), {'Clatter-Search': queryString(texts).slice(1)});
+export async function getPart(view, params, texts, ...signals) {
+  const signal = AbortSignal.any(signals);
+  try {
+    return await get(view, params, signal, {[HEADER]: queryString(texts).slice(1)});
+  } catch (err) {
+    if (!err.message.includes(HEADER) || texts.error || texts.payload) throw err;
+    return get(view, {...params, key: texts.key}, signal);
+  }
 }
 
 /** A Scan runs once. Its status is "running", and then "done", "cancelled" or "failed". */
