@@ -176,3 +176,34 @@ func TestMaxReadyIsNotALackOfCapacity(t *testing.T) {
 		require.Empty(t, c.fails("full", "SubmitTask", `{"queue":"q","payload":1}`).Header().Get("Clatter-Overloaded"))
 	})
 }
+
+// These limits can stay reached, so free attempts would repeat the handler's effects for ever.
+func TestARefusalAtAnotherLimitCostsAWorkerAnAttempt(t *testing.T) {
+	for limit, call := range map[node.Limit]struct{ method, body string }{
+		node.LimitKeys:   {"Put", `{"key":"k%d"}`},
+		node.LimitQueues: {"SubmitTask", `{"queue":"q%d","payload":1}`},
+	} {
+		t.Run(string(limit), func(t *testing.T) {
+			onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+				const most = 200
+				c.ok("SubmitTask", `{"queue":"q","payload":1,"maxAttempts":2}`)
+				require.NoError(t, n.Admin().SetLimit(t.Context(), limit, most))
+				for i := range most {
+					c.send(t.Context(), call.method, fmt.Sprintf(call.body, i))
+				}
+
+				s := c.longSession()
+				for range 2 {
+					id := c.take(s, "q")
+					refusal := c.fails("full", call.method, call.body, most)
+					assert.Empty(t, refusal.Header().Get("Clatter-Overloaded"))
+					c.ok("FinishTask", `{"reservation":%q,"error":%q}`, id, refusal.get("message"))
+				}
+
+				stats, err := openInts(t, n, workqueue.Config{}).Stats(t.Context())
+				require.NoError(t, err)
+				require.EqualValues(t, 1, stats.Dead)
+			})
+		})
+	}
+}
