@@ -9,14 +9,10 @@ import (
 )
 
 // actionLog returns the logger for an action, with what the request says about its sender. The dashboard verifies
-// none of it: that is the job of the host's server and of Config.Authorize.
+// none of it: that is the job of the host's server and of Config.Authorize. The user name of basic authentication is
+// left out, because it is often an API token.
 func (d *dashboard) actionLog(r *http.Request, action string) *slog.Logger {
 	log := d.log.With("action", action, "remote_addr", display.Text(r.RemoteAddr))
-
-	// By convention, a name without a password is an API token.
-	if user, password, _ := r.BasicAuth(); user != "" && password != "" {
-		log = log.With("user", display.Name(user))
-	}
 
 	// Behind a proxy, the certificate may be the proxy's, so it has a key of its own.
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {

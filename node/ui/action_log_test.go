@@ -32,7 +32,7 @@ func (h accountHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-func TestTheLogOfAnActionNamesItsUserAndNoSecret(t *testing.T) {
+func TestTheLogOfAnActionNamesItsSenderAndNoSecret(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		basic := func(user, password string) func(*http.Request) {
@@ -47,11 +47,11 @@ func TestTheLogOfAnActionNamesItsUserAndNoSecret(t *testing.T) {
 			login func(*http.Request)
 			want  string
 		}{
-			{basic("ada", "secret"), "user=ada "},
-			{basic("ada\u202e", "secret"), `user=ada\u202e `},
+			{basic("secret", "x"), ""}, // an API token with a dummy password
 			{basic("secret", ""), ""},
 			{func(r *http.Request) { r.Header.Set("Authorization", "Bearer secret") }, ""},
 			{certified(&x509.Certificate{Subject: pkix.Name{CommonName: "grace"}}), "client_cert=grace "},
+			{certified(&x509.Certificate{Subject: pkix.Name{CommonName: "ada\u202e"}}), `client_cert=ada\u202e `},
 			{certified(&x509.Certificate{URIs: []*url.URL{spiffe}}), "client_cert=spiffe://example.org/ops "},
 		} {
 			var log logtest.Buffer

@@ -23,8 +23,8 @@ type Config struct {
 	Record bool
 
 	// Logger receives a record of each action, with the request's context, from which a handler can add
-	// the host's user. The record names the user of HTTP basic authentication and the holder of a client
-	// certificate, if the request has them. Default slog.Default().
+	// the host's user. The record names the holder of a client certificate, if the request has one.
+	// Default slog.Default().
 	Logger *slog.Logger
 }
 
