@@ -41,3 +41,15 @@ func TestASearchByKeyPrintsNothingBesideItsJSON(t *testing.T) {
 		require.True(p, json.Valid([]byte(r.stdout+r.stderr)), "%s%s", r.stdout, r.stderr)
 	})
 }
+
+func TestARedriveInTheQueueOfASagaPrintsNothingBesideItsJSON(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		const queue = "clatter.saga/orders"
+		m := newMailRig(p)
+		m.exits(exitOK, "tasks", "submit", "--create", queue, "1")
+
+		require.Contains(p, m.exits(exitOK, "tasks", "redrive", queue, "-y").stderr, "clatter sagas redrive")
+		r := m.exits(exitOK, "tasks", "redrive", queue, "-y", "-o=json")
+		require.True(p, json.Valid([]byte(r.stdout+r.stderr)), "%s%s", r.stdout, r.stderr)
+	})
+}

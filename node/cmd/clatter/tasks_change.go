@@ -300,7 +300,7 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 		if expired {
 			s.States = []string{"expired"}
 		}
-		if note := inspect.RedriveNote(args[0]); note != "" {
+		if note := inspect.RedriveNote(args[0]); note != "" && !a.wantsJSON() {
 			a.note("%s", note)
 		}
 		if err == nil && (len(s.IDs) == 0 || s.byText()) {
