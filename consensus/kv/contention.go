@@ -33,7 +33,7 @@ type contention struct {
 // begin starts a run.
 func (c *contention) begin(ctx context.Context) *Tx {
 	c.began, c.yielded = time.Now(), nil
-	return &Tx{ctx: ctx, kv: c.kv, least: c.least, reads: map[string]seen{}}
+	return &Tx{ctx: ctx, kv: c.kv, least: c.least, turnKey: c.caller.Key(), reads: map[string]seen{}}
 }
 
 // measure notes how long the present run has taken. Local reads make a run shorter than the next will be.

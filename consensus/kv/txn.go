@@ -18,6 +18,7 @@ type Tx struct {
 	kv      *KV
 	reads   map[string]seen // by the whole key
 	least   command.Rev     // if not 0, a read may return any state with this revision
+	turnKey string          // a key of the run's turn, if it has one
 	writes  []write
 	tasks   tasks
 	carried int   // bytes of the carries of tasks
@@ -129,11 +130,15 @@ func (tx *Tx) run(fn func(*Tx) error, r *request) (*command.Txn, error) {
 	return build(r, tx.writes)
 }
 
-// checks are the conditions that all is still as it was read.
+// checks returns the conditions that no key has changed since it was read. That of turnKey comes first, so
+// that the cluster ends the right turn.
 func (tx *Tx) checks() []command.Check {
 	all := make([]command.Check, 0, len(tx.reads))
 	for key, was := range tx.reads {
 		all = append(all, command.Check{Key: key, Rev: command.Rev(was.entry.Rev)})
+		if key == tx.turnKey {
+			all[0], all[len(all)-1] = all[len(all)-1], all[0]
+		}
 	}
 	return all
 }

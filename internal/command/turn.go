@@ -9,8 +9,9 @@ import (
 
 // Turn queues a claim for a turn at contended keys, changes a queued claim without moving it, or
 // withdraws it. The turn comes when the claim is first for all its keys. It ends with the session's
-// next Txn that checks them all, which moves the session's other claims for these keys to the back. If
-// Length passes first, the claim is dropped together with all of the session's claims that are waiting.
+// next Txn that checks them all, which moves the session's other claims for these keys to the back. A Txn
+// that covers several turns ends only the one whose key it checks first. If Length passes first, the claim
+// is dropped together with all of the session's claims that are waiting.
 //
 // Turns are advice: the machine refuses no write because of them, and they are not part of its state.
 // The answer is therefore always OK or Invalid, and QueryTurn says whether the claim was queued.

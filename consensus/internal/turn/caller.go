@@ -34,6 +34,7 @@ type Caller struct {
 	queues *Queues
 	queue  *queue
 	turn   *time.Timer // frees the queue's slot when the turn is over; nil unless the caller has it
+	key    string      // one of the keys of that turn
 }
 
 // Recent reports whether this node has just taken turns for such an attempt.
@@ -93,9 +94,19 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
 	if grant == None {
 		<-q.slot
 	} else {
-		c.turn = time.AfterFunc(length, func() { <-q.slot })
+		c.turn, c.key = time.AfterFunc(length, func() { <-q.slot }), keys[0]
 	}
 	return grant
+}
+
+// Key returns the key that the caller's transaction must check first, or "" if the caller has no turn. A
+// transaction can also cover the turn of another caller on this node, and the cluster ends only the first
+// one that it finds. If that were the other one, nobody would end the caller's turn before it ran out.
+func (c *Caller) Key() string {
+	if c.turn == nil {
+		return ""
+	}
+	return c.key
 }
 
 // Heard returns when the cluster last reported the place of the caller's claim, or the zero time. A wait
