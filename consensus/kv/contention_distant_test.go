@@ -43,6 +43,25 @@ func (s *contest) rates(d time.Duration) (rates [5]float64) {
 	return rates
 }
 
+// withDistantNode starts three voters, and a node without a replica if nodes is 4. That node, or else a
+// follower, is 60 ms away from the others.
+func withDistantNode(t *testing.T, nodes int) (c *nodetest.Cluster, leader, near, far int) {
+	t.Helper()
+	c = nodetest.New(t, nodes, nodetest.Links(roundTrip(2*ms)), nodetest.Configure(func(i int, cfg *node.Config) {
+		cfg.Join, cfg.Expect, cfg.NonVoter = cfg.Join[:3], 3, i == 3
+	}))
+	leader = c.Index(c.WaitLeader(t.Context()))
+	near, far = (leader+1)%3, max((leader+2)%3, 3*(nodes-3))
+
+	for i := range nodes {
+		if i != far {
+			c.SetLink(i, far, roundTrip(60*ms))
+			c.SetLink(far, i, roundTrip(60*ms))
+		}
+	}
+	return c, leader, near, far
+}
+
 // Three nodes have 16 callers each. Time is fake, so the rates count round trips and not the machine's speed.
 func TestADistantNodeNeitherStallsTheOthersNorStarves(t *testing.T) {
 	testsize.Large(t)
@@ -56,17 +75,7 @@ func TestADistantNodeNeitherStallsTheOthersNorStarves(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := nodetest.New(t, tc.nodes, nodetest.Links(roundTrip(2*ms)), nodetest.Configure(func(i int, cfg *node.Config) {
-					cfg.Join, cfg.Expect, cfg.NonVoter = cfg.Join[:3], 3, i == 3
-				}))
-				leader := c.Index(c.WaitLeader(t.Context()))
-				near, far := (leader+1)%3, max((leader+2)%3, 3*(tc.nodes-3))
-				for i := range tc.nodes {
-					if i != far {
-						c.SetLink(i, far, roundTrip(60*ms))
-						c.SetLink(far, i, roundTrip(60*ms))
-					}
-				}
+				c, leader, near, far := withDistantNode(t, tc.nodes)
 				callers := make([]int, tc.nodes)
 				callers[leader], callers[near] = 16, 16
 				s := startContest(t, c, callers, changeTwoOf100)
@@ -87,4 +96,26 @@ func TestADistantNodeNeitherStallsTheOthersNorStarves(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The distant caller's keys change with every second call, and it pauses between its calls.
+func TestADistantCallerWithChangingKeysGetsItsShareOfASharedKey(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, leader, _, far := withDistantNode(t, 3)
+		callers := make([]int, 3)
+		callers[leader], callers[far] = 1, 1
+		var calls [3]int64
+		s := startContest(t, c, callers, func(ctx context.Context, i int, k *kv.KV) error {
+			if i == far {
+				time.Sleep(2 * ms)
+			}
+			calls[i]++
+			return book(ctx, k, 100*int64(i)+calls[i]/2%5)
+		})
+
+		time.Sleep(6 * time.Second)
+		s.requireFair(t, callers)
+	})
 }

@@ -41,7 +41,7 @@ const (
 // cluster cannot push that news, because events are replicated state and turns are not.
 // It returns None if ctx ends, a request fails or the queue stands still for giveUpAfter.
 func (qs *Queues) await(ctx context.Context, q *queue, claim command.Turn, a Attempt) Grant {
-	send, isNew := qs.complete(q, &claim, len(a.Written) > 0)
+	send, isNew := qs.complete(q, &claim, a)
 	p := poll{queues: qs, queue: q, rivals: a.Lost, moved: time.Now(), query: command.Query{Kind: command.QueryTurn, Name: claim.Keys[0], Seq: claim.ID}}
 	sent := time.Now()
 
@@ -133,17 +133,18 @@ func (p *poll) pause(ctx context.Context) bool {
 // complete gives the claim its ID, and decides whether it stays queued after its turn. It reports
 // whether the claim must be sent, and whether its ID is new.
 //
-// A claim that stays blocks its keys until the node's next transaction, so it stays only if the queue's
-// last commit was in a turn for the same keys. A single caller without rivals lets it end, and so returns
-// to transactions without turns. So does one that only reads, because its next call will not wait for a turn.
-func (qs *Queues) complete(q *queue, claim *command.Turn, writes bool) (send, isNew bool) {
+// A claim that stays blocks its keys until the node's next transaction, or for several round trips if none
+// comes. So it stays only in a steady queue, beginning with a turn for the same keys as the last commit. A
+// single caller without rivals lets it end, and so returns to transactions without turns. So does one that
+// only reads, because its next call will not wait for a turn.
+func (qs *Queues) complete(q *queue, claim *command.Turn, a Attempt) (send, isNew bool) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	claim.ID, isNew = q.claim.ID, len(q.claim.Keys) == 0
 	if isNew {
 		claim.ID = rand.Uint64()
 	}
-	repeats := q.claim.Again || slices.Equal(claim.Keys, q.served)
-	claim.Again = repeats && (claim.Again || q.callers > 1 || (writes && q.reused && q.rivals))
+	repeats := (q.claim.Again || slices.Equal(claim.Keys, q.served)) && q.steady(time.Now().Add(-a.Took))
+	claim.Again = repeats && (claim.Again || q.callers > 1 || (len(a.Written) > 0 && q.rivals))
 	return !claim.Again || !q.claim.Again || claim.Length != q.claim.Length || !slices.Equal(claim.Keys, q.claim.Keys), isNew
 }

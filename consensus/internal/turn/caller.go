@@ -142,7 +142,7 @@ func (c *Caller) Release(checks []command.Check, committed bool) {
 	}
 	c.queues.mu.Lock()
 	if committed {
-		c.queue.served = c.queue.claim.Keys
+		c.queue.served, c.queue.servedAt = c.queue.claim.Keys, time.Now()
 	}
 	if claim := &c.queue.claim; !claim.Again && claim.CoveredBy(checks) {
 		*claim = command.Turn{}

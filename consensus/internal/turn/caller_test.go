@@ -2,6 +2,7 @@ package turn
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,8 +48,12 @@ func TestCallersWithAKeyInCommonShareOneQueue(t *testing.T) {
 // freeCluster grants every turn at once.
 type freeCluster struct{ stuckCluster }
 
-func (freeCluster) QueryStale(context.Context, *command.Query, protocol.Staleness) (command.Result, error) {
+func (freeCluster) Query(context.Context, *command.Query) (command.Result, error) {
 	return command.Result{Body: command.Encode(&command.TurnPlace{})}, nil
+}
+
+func (c freeCluster) QueryStale(ctx context.Context, q *command.Query, _ protocol.Staleness) (command.Result, error) {
+	return c.Query(ctx, q)
 }
 
 func TestACallerThatGivesWayInItsTurnStaysAheadOfItsOwnNode(t *testing.T) {
@@ -69,4 +74,43 @@ func TestACallerThatGivesWayInItsTurnStaysAheadOfItsOwnNode(t *testing.T) {
 		require.Equal(t, Local, <-served)
 		second.Done(false, 0)
 	})
+}
+
+// Each call commits in its first turn, and all calls share one queue, because they have the key "a".
+func TestAClaimStaysQueuedOnlyInASteadyQueue(t *testing.T) {
+	const took = 100 * time.Millisecond
+	loop, pause, overlap := []time.Duration{0}, []time.Duration{took / 2}, []time.Duration{-took / 2}
+
+	for name, tc := range map[string]struct {
+		pauses []time.Duration // from each commit to the start of the next call; the last one repeats
+		second string          // the second key of each call
+		stays  string          // a + for each call whose claim stays
+	}{
+		"a loop":                   {loop, "bbbb", "-+++"},
+		"a loop whose keys change": {loop, "bbcd", "-+++"},
+		"a loop without a repeat":  {loop, "bcdefghijk", "----------"},
+		"a loop that ends":         {[]time.Duration{0, took / 2}, "bbcd", "-+--"},
+		"calls that overlap":       {overlap, "bbbbbbbbbb", "-------+++"},
+		"calls with pauses":        {pause, "bbbbbbbbbb", "-------+++"},
+		"pauses and changing keys": {pause, "bbccddeeffgg", "-------+++++"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				qs, stays := Of(NewOwner(freeCluster{})), ""
+
+				for i, second := range strings.Split(tc.second, "") {
+					var c Caller
+					attempt := Attempt{Key: "a", Written: []string{"a", second}, Took: took, Lost: true}
+					require.NotEqual(t, None, c.Wait(t.Context(), qs, attempt))
+					stays += map[bool]string{false: "-", true: "+"}[c.queue.claim.Again]
+
+					c.Release([]command.Check{{Key: "a"}, {Key: second}}, true)
+					c.Done(true, took)
+					time.Sleep(tc.pauses[min(i, len(tc.pauses)-1)] + took)
+				}
+
+				require.Equal(t, tc.stays, stays)
+			})
+		})
+	}
 }

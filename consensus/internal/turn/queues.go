@@ -42,13 +42,28 @@ type queue struct {
 	key  string
 	slot chan struct{} // full while a caller waits for the node's turn or uses it
 
-	callers int
-	heard   time.Time    // when the cluster last reported the claim's place
-	idle    *time.Timer  // removes the queue; set while it has no callers
-	reused  bool         // it has had more than one caller
-	rivals  bool         // the last wait followed a lost race, or met other claims
-	served  []string     // the keys of the last turn with a commit
-	claim   command.Turn // what the cluster may have queued; without keys if nothing
+	callers  int          // at present
+	calls    int          // all that have joined it
+	heard    time.Time    // when the cluster last reported the claim's place
+	idle     *time.Timer  // removes the queue; set while it has no callers
+	rivals   bool         // the last wait followed a lost race, or met other claims
+	served   []string     // the keys of the last turn with a commit
+	servedAt time.Time    // of that commit
+	claim    command.Turn // what the cluster may have queued; without keys if nothing
+}
+
+const (
+	// steadyCalls is more calls than are likely to meet in one queue by chance.
+	steadyCalls = 8
+	// loopPause is the longest time between two calls that counts as a loop.
+	loopPause = time.Millisecond
+)
+
+// steady reports whether further calls are likely to follow the attempt that started at began. They are if
+// the queue has had many, or if that attempt directly followed the last commit. qs.mu is held.
+func (q *queue) steady(began time.Time) bool {
+	pause := began.Sub(q.servedAt)
+	return q.calls >= steadyCalls || (pause >= 0 && pause <= loopPause)
 }
 
 // Owner holds the queues of a node. A public type can embed it without exporting anything.
@@ -77,8 +92,7 @@ func (qs *Queues) join(keys []string, contended string) *queue {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	q := qs.longest(keys)
-	exists := q != nil
-	if !exists {
+	if q == nil {
 		if !slices.Contains(keys, contended) { // the node may not claim it
 			contended = keys[0]
 		}
@@ -90,7 +104,7 @@ func (qs *Queues) join(keys []string, contended string) *queue {
 		q.idle = nil
 	}
 	q.callers++
-	q.reused = exists
+	q.calls++
 	return q
 }
 
