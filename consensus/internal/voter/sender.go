@@ -57,6 +57,7 @@ type sender struct {
 	size  int // bytes of the entries in queue
 
 	stream *transport.Stream // the run goroutine's
+	detach func() bool       // the run goroutine's; detaches stream from the sender's context
 	told   ack               // the run goroutine's
 }
 
@@ -253,21 +254,25 @@ func (s *sender) write(ctx context.Context, buf *[]byte, msgs []*raftpb.Message)
 	return n, s.stream.WriteFrames(b)
 }
 
-// open gives up soon, because what waits for it is worth less with every heartbeat.
+// open opens the sender's stream. It gives up soon, because the waiting messages become outdated with
+// every heartbeat. The stream is cancelled when ctx ends, so that Stop does not wait for a write that
+// a silent or slow peer blocks.
 func (s *sender) open(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(s.voter.cfg.Transport, 2*time.Second))
+	opening, cancel := context.WithTimeout(ctx, lag.Stretch(s.voter.cfg.Transport, 2*time.Second))
 	defer cancel()
-	st, err := s.voter.cfg.Transport.Open(ctx, s.to.name, s.class)
+	st, err := s.voter.cfg.Transport.Open(opening, s.to.name, s.class)
 	if err != nil {
 		return err
 	}
-	s.stream = st
+
+	s.stream, s.detach = st, context.AfterFunc(ctx, st.Cancel)
 	return nil
 }
 
 // drop also forgets what the peer was told: the last of it may not have arrived.
 func (s *sender) drop() {
 	if s.stream != nil {
+		s.detach()
 		s.stream.Cancel()
 		s.stream, s.told = nil, ack{}
 	}
