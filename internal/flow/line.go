@@ -1,6 +1,6 @@
-// Package flow keeps bulk data from delaying leases. It sorts commands into lines, and limits the
-// bytes in flight to what arrives within a given time. Clients and the leader both use it. It has
-// no goroutines, clocks or I/O.
+// Package flow keeps bulk data from delaying leases, and overload from wasting capacity. It sorts
+// commands into lines, limits the bytes in flight to what arrives within a given time, and chooses
+// which waiting call goes next. Clients and the leader both use it. It has no goroutines, clocks or I/O.
 package flow
 
 import (

@@ -1,9 +1,12 @@
 package flow
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
-	// MinWindow is the smallest size of a window, and its size at the start.
+	// MinWindow is the default of Window.Min.
 	MinWindow = 128 << 10
 	// idleReset is how long a window may be empty before its size counts as outdated.
 	idleReset = time.Second
@@ -19,8 +22,10 @@ type Window struct {
 	Target time.Duration
 	// Max is the largest size, which limits the backlog if the throughput suddenly falls.
 	Max int
+	// Min is the smallest size, and the size at the start. 0 stands for MinWindow.
+	Min int
 
-	size    int // 0 stands for MinWindow
+	size    int // counts only above Min
 	bytes   int // in flight
 	parcels int // in flight
 	fastest time.Duration
@@ -43,7 +48,7 @@ func (w *Window) Free(now time.Duration) int {
 	if w.parcels == 0 && now-w.last > idleReset {
 		w.size = 0
 	}
-	return max(w.size, MinWindow) - w.bytes
+	return max(w.size, cmp.Or(w.Min, MinWindow)) - w.bytes
 }
 
 // Send counts a positive number of bytes as in flight, until Done or Drop is called with the result.
