@@ -7,18 +7,23 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/internal/slot"
 )
 
-// line is where those of one node wait who want tokens of one key. The first of them asks and
-// the others do not: a thousand would otherwise wake up for each token.
+// line queues a node's callers that wait for tokens of one key. Only the holder of head asks for
+// tokens, or a thousand callers would wake up for each.
 type line struct {
-	head    chan struct{} // has room for one
+	head    *slot.Slot
 	waiting int
 }
 
-// Wait takes n tokens of a key as soon as there are so many. On one node those who came first
-// are first. If ctx has a deadline before which there will not be enough, it does not wait for
-// that. Errors: [ErrLimited], and those of [Limiter.Allow]. The Retry of an unknown outcome is nil
+// Wait takes n tokens of a key as soon as they are available. It returns early if they will not be
+// available before the deadline of ctx.
+//
+// A node serves its callers in the order of their arrival. If callers keep giving up while their tokens
+// are being taken, it skips those that have waited almost as long, until they have outlasted that time.
+//
+// Errors: [ErrLimited], and those of [Limiter.Allow]. The Retry of an unknown outcome is nil
 // if the tokens were taken, and ErrLimited if there were none: it does not wait for them.
 func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 	if wrong := l.check(); wrong != nil {
@@ -27,12 +32,23 @@ func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 	at := bucket{l.name, key}
 	line := l.leases.join(at)
 	defer l.leases.leave(at, line)
-	select {
-	case line.head <- struct{}{}:
-		defer func() { <-line.head }()
-	case <-ctx.Done():
+	if _, ok := line.head.Acquire(ctx); !ok {
 		return l.limited(key, context.Cause(ctx))
 	}
+
+	used := slot.Unused
+	defer func() { line.head.Release(used) }()
+	err := l.await(ctx, key, n)
+	if err == nil {
+		used = slot.Completed
+	} else if errors.Is(err, consensus.ErrUnknown) {
+		used = slot.Abandoned
+	}
+	return err
+}
+
+// await asks for tokens until it gets them. The caller is at the head of its line.
+func (l *Limiter) await(ctx context.Context, key string, n int) error {
 	for {
 		r, err := l.Allow(ctx, key, n)
 		if err != nil || r.OK {
@@ -77,7 +93,7 @@ func (s *Leases) join(at bucket) *line {
 		s.lines = map[bucket]*line{}
 	}
 	if s.lines[at] == nil {
-		s.lines[at] = &line{head: make(chan struct{}, 1)}
+		s.lines[at] = &line{head: slot.New()}
 	}
 	s.lines[at].waiting++
 	return s.lines[at]

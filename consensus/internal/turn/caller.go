@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/slot"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
@@ -33,8 +34,9 @@ type Attempt struct {
 type Caller struct {
 	queues *Queues
 	queue  *queue
-	turn   *time.Timer // frees the queue's slot when the turn is over; nil unless the caller has it
-	key    string      // one of the keys of that turn
+	turn   *time.Timer     // frees the queue's slot when the turn is over; nil unless the caller has it
+	key    string          // one of the keys of that turn
+	ctx    context.Context // of the call that has the turn
 }
 
 // Recent reports whether this node has just taken turns for such an attempt.
@@ -76,15 +78,9 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
 		qs.withdraw(q)
 	} else {
 		c.Release(nil, false)
-		select {
-		case q.slot <- struct{}{}:
-		default:
-			crowded = true
-			select {
-			case q.slot <- struct{}{}:
-			case <-ctx.Done():
-				return None
-			}
+		var ok bool
+		if crowded, ok = q.slot.Acquire(ctx); !ok {
+			return None
 		}
 	}
 
@@ -92,11 +88,20 @@ func (c *Caller) Wait(ctx context.Context, qs *Queues, a Attempt) Grant {
 	length := min((4*a.Took+lengthStep/2).Truncate(lengthStep)+lengthStep, MaxAttempt)
 	grant := qs.await(ctx, q, command.Turn{Keys: keys, Length: uint64(length), Again: crowded}, a)
 	if grant == None {
-		<-q.slot
+		q.slot.Release(outcomeOf(ctx))
 	} else {
-		c.turn, c.key = time.AfterFunc(length, func() { <-q.slot }), keys[0]
+		c.ctx, c.key = ctx, keys[0]
+		c.turn = time.AfterFunc(length, func() { q.slot.Release(slot.Unused) })
 	}
 	return grant
+}
+
+// outcomeOf tells the slot whether the caller is still there at the end of its turn.
+func outcomeOf(ctx context.Context) slot.Outcome {
+	if ctx.Err() != nil {
+		return slot.Abandoned
+	}
+	return slot.Completed
 }
 
 // Key returns the key that the caller's transaction must check first, or "" if the caller has no turn. A
@@ -148,7 +153,7 @@ func (c *Caller) Release(checks []command.Check, committed bool) {
 		*claim = command.Turn{}
 	}
 	c.queues.mu.Unlock()
-	<-c.queue.slot
+	c.queue.slot.Release(outcomeOf(c.ctx))
 }
 
 // stop reports whether the caller still has the queue's slot, which it must then pass on.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/consensus/internal/slot"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -40,7 +41,7 @@ type Queues struct {
 // queue only after the nearer ones had had many turns.
 type queue struct {
 	key  string
-	slot chan struct{} // full while a caller waits for the node's turn or uses it
+	slot *slot.Slot // held while a caller waits for the node's turn or uses it
 
 	callers  int          // at present
 	calls    int          // all that have joined it
@@ -96,7 +97,7 @@ func (qs *Queues) join(keys []string, contended string) *queue {
 		if !slices.Contains(keys, contended) { // the node may not claim it
 			contended = keys[0]
 		}
-		q = &queue{key: contended, slot: make(chan struct{}, 1)}
+		q = &queue{key: contended, slot: slot.New()}
 		qs.byKey[contended] = q
 	}
 	if q.idle != nil {
