@@ -17,8 +17,8 @@ import (
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
-// grace is how long the second phase may outlast the caller's context, and how long the deletion
-// of a record may take. Recovery finishes whatever takes longer.
+// grace is how long the decision and the second phase may each outlast the caller's context, and how
+// long the deletion of a record may take. Recovery finishes whatever takes longer.
 const grace = 2 * time.Second
 
 var errExpired = fmt.Errorf("its record has expired, was replaced by a restore or cannot be reached: %w", context.DeadlineExceeded)
@@ -42,7 +42,8 @@ var errReadChanged = errors.New("a key that Tx.KV uses changed while the decisio
 //     or none. The error's Retry asks for the decision, finishes the branches and returns as Do does.
 //
 // A nil fn is [consensus.ErrInvalid]. Do may return about 4 s after ctx has ended, so that a
-// cancelled request does not leave its branches locked.
+// cancelled request does not leave its branches locked. If the decision was already sent, Do waits up
+// to 2 s for its answer, so the transaction may still commit.
 //
 // A node that leaves waits for running calls. It refuses new ones with [consensus.ErrClosed] when it
 // refuses locks.
@@ -72,6 +73,9 @@ func (c *Coordinator) Do(ctx context.Context, fn func(context.Context, *Tx) erro
 		defer tx.release()
 		if failed == nil {
 			err = tx.conclude(ctx, decision)
+			if ctx.Err() != nil && errors.Is(decision, consensus.ErrUnknown) {
+				err = awaitAbandoned(ctx, err)
+			}
 			return
 		}
 		if err = tx.abort(ctx, failed, false); !deciding && errors.Is(err, ErrAborted) {
@@ -257,6 +261,17 @@ func (tx *Tx) conclude(ctx context.Context, decision error) error {
 	}
 	tx.retire(ctx, StateCommit)
 	return nil
+}
+
+// awaitAbandoned asks once more for a decision that is unanswered because ctx has ended, and finishes
+// the branches. They would otherwise keep their locks until recovery finds them.
+func awaitAbandoned(ctx context.Context, unknown error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
+	defer cancel()
+	if _, err := consensus.Retry[struct{}](ctx, unknown); !errors.Is(err, consensus.ErrUnknown) {
+		return err
+	}
+	return unknown // it names the cause of the caller's context
 }
 
 // abort rolls back a transaction that certainly has no commit record and will get none.
