@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
@@ -42,17 +41,22 @@ func (s *Session) acknowledge(ctx context.Context) error {
 	if err := s.keeper.RequireVersion(ctx, command.OpAcknowledge.Since()); err != nil {
 		return err
 	}
-	cmd := command.Cmd{Session: s.id, Op: command.OpAcknowledge}
-	s.record(func(b *books) {
-		b.untold = slices.DeleteFunc(b.untold, func(q uint64) bool { return q < b.floor })
-		cmd.Seq, cmd.Floor, cmd.Done = b.next(), b.floor, slices.Clone(b.untold[:min(len(b.untold), lagging)])
-	})
-	_, err := s.keeper.Do(ctx, cmd)
-	s.record(func(b *books) {
-		if err == nil {
-			b.told(cmd.Done)
+
+	for {
+		var g signature
+		s.record(func(b *books) {
+			b.crowded = true // so that it names what is settled, however little that is
+			g = b.sign(b.next())
+		})
+
+		res, err := s.keeper.Do(ctx, command.Cmd{Session: s.id, Seq: g.seq, Floor: g.floor, Done: g.done, Op: command.OpAcknowledge})
+		if err != nil {
+			s.record(func(b *books) { b.unanswered(&g) }) // nobody will ask for an unknown outcome
+			return err
 		}
-		b.settle(cmd.Seq) // nobody will ask for an unknown outcome
-	})
-	return err
+		s.record(func(b *books) { b.settle(g.seq) })
+		if g.complete || res.Code != command.OK {
+			return nil
+		}
+	}
 }

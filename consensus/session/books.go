@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/flow"
 )
 
 // books say which commands of a session are settled: answered, or given up. The cluster keeps
@@ -17,13 +18,18 @@ import (
 //
 // Most commands are answered in the order in which they were sent, and the floor says it
 // all. One without an answer, which its caller may still ask for, holds the floor back for
-// all that come after: those are named one by one.
+// all that come after: those are named one by one. Each is named by one command, and by
+// another only if that one gets no answer.
 type books struct {
 	seq     uint64              // last sequence given
 	floor   uint64              // every sequence below it is settled
 	settled map[uint64]struct{} // settled sequences above floor
-	untold  []uint64            // those of them that the cluster may not know of yet
+	untold  []uint64            // those that no command has named; some may be below floor by now
 	unknown []uint64            // outcomes that may still be asked for, oldest first
+
+	crowded  bool   // the cluster's window was full since floor last caught up
+	total    uint64 // bytes of all received answers
+	lastLoss uint64 // seq when unknown outcomes were last given up to make room
 
 	received  uint64 // at least the bytes of received answers that the cluster still stores
 	atRenewal uint64 // seq at the last renewal
@@ -35,9 +41,6 @@ const (
 	// every command its bytes.
 	lagging = 512
 
-	// named is how many a command names at most; more go with the next ones.
-	named = 32
-
 	// retryable is how many unknown outcomes of a session can still be asked for: the
 	// answer to each is kept in the cluster.
 	retryable = 256
@@ -46,6 +49,15 @@ const (
 	// Without it one that nobody ever asks for would let settled grow without end.
 	memory = 1 << 16
 )
+
+// signature is a command's sequence with the answers that it acknowledges.
+type signature struct {
+	seq, floor uint64
+	done       []uint64
+
+	complete bool   // it leaves no settled sequence unnamed
+	total    uint64 // books.total when it was made
+}
 
 // newBooks are those of the boot'th process of a session.
 func newBooks(boot uint64) books {
@@ -58,43 +70,97 @@ func (b *books) next() uint64 {
 	return b.seq
 }
 
-// acknowledge says which answers the cluster may forget: all below floor, and some above it.
-func (b *books) acknowledge() (floor uint64, done []uint64) {
-	if b.seq-b.floor < lagging {
-		return b.floor, nil
+// sign says which answers the command seq lets the cluster forget: all below floor, and some above it.
+// The command must end with answered, unanswered or mayRetry.
+func (b *books) sign(seq uint64) signature {
+	g := signature{seq: seq, floor: b.floor, total: b.total}
+	if b.seq-b.floor >= lagging || b.crowded || len(b.unknown) > 0 {
+		for ; len(b.untold) > 0 && len(g.done) < flow.MaxNamed; b.untold = b.untold[1:] {
+			if b.untold[0] > b.floor {
+				g.done = append(g.done, b.untold[0])
+			}
+		}
 	}
-	b.untold = slices.DeleteFunc(b.untold, func(q uint64) bool { return q < b.floor })
-	return b.floor, slices.Clone(b.untold[:min(len(b.untold), named)])
+
+	g.complete = len(b.untold) == 0
+	return g
 }
 
-// told takes note that the cluster knows of these: a command that named them was answered.
-func (b *books) told(done []uint64) {
-	if len(done) > 0 {
-		b.untold = slices.DeleteFunc(b.untold, func(q uint64) bool { return slices.Contains(done, q) })
-	}
-}
-
-// receive counts the answer to cmd.
-func (b *books) receive(cmd *command.Cmd, size int) {
-	if cmd.Floor == b.seq { // it has acknowledged all others
+// answered settles a command. Its answer proves that its acknowledgements were applied.
+func (b *books) answered(g *signature, res *command.Result) {
+	if g.floor == b.seq { // it has acknowledged all others
 		b.received = 0
 	}
-	b.received += uint64(size) + answerOverhead
+	b.received += uint64(len(res.Body)) + answerOverhead
+
+	if flow.Crowded(res) {
+		b.makeRoom(g, res)
+	} else {
+		b.total += uint64(len(res.Body))
+	}
+	b.settle(g.seq)
+}
+
+// unanswered settles a command that was not applied, or whose outcome nobody will ask for.
+func (b *books) unanswered(g *signature) {
+	b.untold = append(b.untold, g.done...)
+	b.settle(g.seq)
+}
+
+// mayRetry keeps an unknown outcome open for Retry, unless its answer has arrived meanwhile. The oldest
+// beyond the bound is given up.
+func (b *books) mayRetry(g *signature) {
+	if b.isSettled(g.seq) {
+		return
+	}
+	b.untold = append(b.untold, g.done...)
+	if !slices.Contains(b.unknown, g.seq) {
+		b.unknown = append(b.unknown, g.seq)
+	}
+	b.keep(retryable)
+}
+
+// makeRoom reacts to a command that the cluster's window has refused. From now on commands name what is
+// settled. Unknown outcomes are given up only if they take so much of the window that they stop other calls.
+func (b *books) makeRoom(g *signature, refusal *command.Result) {
+	b.crowded = true
+
+	if refusal.RefusedBy() == command.BoundOutstanding {
+		if refusal.N > 0 {
+			b.keep(int(min(refusal.N/2, retryable)))
+		}
+		return
+	}
+
+	// Their sizes are not known, but they are what the received answers do not explain. The oldest half
+	// goes, and only a command that has told the cluster so can show that this was not enough.
+	unexplained := g.complete && b.total-g.total < refusal.N/2
+	if unexplained && g.seq > b.lastLoss {
+		b.keep(len(b.unknown) / 2)
+		b.lastLoss = b.seq
+	}
 }
 
 // settle marks a command as answered or given up: a late copy of it will be refused.
 func (b *books) settle(seq uint64) {
-	b.unknown = slices.DeleteFunc(b.unknown, func(q uint64) bool { return q == seq })
+	if i := slices.Index(b.unknown, seq); i >= 0 {
+		b.unknown = slices.Delete(b.unknown, i, i+1)
+	}
 	b.enter(seq)
 	for len(b.unknown) > 0 && b.seq-b.unknown[0] > memory {
-		b.giveUp()
+		b.keep(len(b.unknown) - 1)
 	}
+}
+
+func (b *books) isSettled(seq uint64) bool {
+	_, above := b.settled[seq]
+	return above || seq < b.floor
 }
 
 // enter puts a settled sequence where it belongs, and moves the floor past all that are
 // settled without a gap.
 func (b *books) enter(seq uint64) {
-	if seq < b.floor {
+	if b.isSettled(seq) {
 		return
 	}
 	if seq > b.floor {
@@ -102,32 +168,23 @@ func (b *books) enter(seq uint64) {
 		b.untold = append(b.untold, seq)
 		return
 	}
-	b.floor++
-	for {
-		if _, ok := b.settled[b.floor]; !ok {
-			break
-		}
+
+	for b.floor++; b.isSettled(b.floor); b.floor++ {
 		delete(b.settled, b.floor)
-		b.floor++
+	}
+	for len(b.untold) > 0 && b.untold[0] < b.floor {
+		b.untold = b.untold[1:]
 	}
 	if len(b.settled) == 0 {
-		b.untold = b.untold[:0]
+		b.crowded = false
 	}
 }
 
-// mayRetry keeps an unknown outcome open for Retry; the oldest beyond the bound is given up.
-func (b *books) mayRetry(seq uint64) {
-	if seq >= b.floor && !slices.Contains(b.unknown, seq) {
-		b.unknown = append(b.unknown, seq)
+// keep gives up all but the n newest unknown outcomes.
+func (b *books) keep(n int) {
+	excess := max(len(b.unknown)-n, 0)
+	for _, seq := range b.unknown[:excess] {
+		b.enter(seq)
 	}
-	if len(b.unknown) > retryable {
-		b.giveUp()
-	}
-}
-
-// giveUp gives the oldest unknown outcome up.
-func (b *books) giveUp() {
-	oldest := b.unknown[0]
-	b.unknown = slices.Delete(b.unknown, 0, 1)
-	b.enter(oldest)
+	b.unknown = slices.Delete(b.unknown, 0, excess)
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/flow"
 )
 
 func TestAnUnknownOutcomeDoesNotMakeTheBooksGrow(t *testing.T) {
 	b := newBooks(0)
-	b.mayRetry(b.next())
+	b.mayRetry(new(b.sign(b.next())))
 	for range 3 * memory {
 		b.settle(b.next())
 	}
@@ -29,15 +31,14 @@ func TestWhateverTheOrderOfAnswersTheBooksAreEmptyAfterTheLast(t *testing.T) {
 	acknowledged := map[uint64]bool{}
 	for _, i := range order {
 		b.settle(first + uint64(i))
-		floor, done := b.acknowledge()
-		require.Equal(t, b.floor, floor)
-		require.LessOrEqual(t, len(done), named)
-		for _, seq := range done {
-			require.Greater(t, seq, floor, "the floor says that already")
+		g := b.sign(0)
+		require.Equal(t, b.floor, g.floor)
+		require.LessOrEqual(t, len(g.done), flow.MaxNamed)
+		for _, seq := range g.done {
+			require.Greater(t, seq, g.floor, "the floor says that already")
 			require.False(t, acknowledged[seq], "named twice")
 			acknowledged[seq] = true
 		}
-		b.told(done)
 	}
 	require.Equal(t, b.seq+1, b.floor)
 	require.Empty(t, b.settled)

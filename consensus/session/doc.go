@@ -62,8 +62,8 @@
 //
 // The cluster has at most 100 000 sessions, each of which can be resumed a million times. It
 // keeps the answers of calls that were not acknowledged yet: 4096 or 16 MiB of a session, and
-// 1 GiB of all sessions, with 96 bytes added for each. Beyond that a call is
-// [consensus.ErrOverloaded] and nothing has happened.
+// 1 GiB of all sessions, with 96 bytes added for each. A call waits for room in its own
+// session. Beyond the limit for all sessions it is [consensus.ErrOverloaded], and nothing has happened.
 // Releases, cancels and closes are carried out all the same; deletes, and ends of tasks,
 // have as much room again for themselves.
 //

@@ -14,15 +14,14 @@ const (
 	// has holds and waits of everybody.
 	maxInsisted = 1 << 20
 
-	// maxUndoers is how many of these are on their way at once. Ten thousand callers may give
-	// up in one instant; their cancels share a few entries of the log, and need no goroutine
-	// each.
-	maxUndoers = 64
+	// maxUndoers is how many of these are on their way at once. It is more than the commands that a
+	// node has in flight (see flow.Places), so requests are withdrawn as fast as they can be made.
+	maxUndoers = 4096
 )
 
 // Insist runs fn in the background, again until it returns nil, until the session
 // has ended, or until the node is closed: nothing that hangs on a session that goes
-// on living may be forgotten. fn is given a ctx of two TTL. At most 64 of a session run at
+// on living may be forgotten. fn is given a ctx of two TTL. At most 4096 of a session run at
 // once, and the others wait for their turn. Beyond 1 048 576 of them the session is ended
 // instead, and with it, by expiry, what they would have undone.
 //

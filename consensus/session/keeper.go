@@ -195,6 +195,7 @@ func (k *Keeper) start(ctx context.Context, t terms, def bool) (*Session, error)
 		}
 		fresh, err := k.affirm(ctx, s)
 		if err != nil {
+			s.closeInBackground()
 			return nil, k.unopened(ctx, err)
 		}
 		if fresh {
@@ -215,7 +216,7 @@ func (k *Keeper) over() error {
 
 // unopened is the error of whoever wanted a session. What it is wanted for was not
 // sent: however the opening itself ended, nothing has happened. A session that was
-// opened all the same has nothing hanging on it, and expires.
+// opened all the same has nothing hanging on it, and is closed in the background or expires.
 func (k *Keeper) unopened(ctx context.Context, err error) error {
 	if errors.Is(err, consensus.ErrUnknown) {
 		err = consensus.ErrClosed
@@ -247,9 +248,9 @@ func (k *Keeper) request(ctx context.Context, t terms) (*Session, error) {
 	// Before the command leaves: a lease that is counted from the answer would outlast the
 	// one that the cluster counts.
 	sent := k.now()
-	res, err := k.Do(ctx, command.Cmd{Op: command.OpOpenSession, Headroom: callctx.Headroom(ctx), Body: command.Encode(&command.OpenSession{
+	res, err := k.doSigned(ctx, command.Cmd{Op: command.OpOpenSession, Headroom: callctx.Headroom(ctx), Body: command.Encode(&command.OpenSession{
 		TTL: uint64(t.ttl), Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Seal: first,
-	})})
+	})}, opener{k, t})
 	switch {
 	case err != nil:
 		return nil, err

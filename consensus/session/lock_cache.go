@@ -90,11 +90,11 @@ func (s *Session) StartGiveBack(op command.Op, body command.Message, linger bool
 	if !ok {
 		return func(ctx context.Context) (command.Result, error) { return s.GiveBack(ctx, op, body) }
 	}
-	cmd := command.Cmd{Session: s.id, Seq: s.Sequence(), Op: op, Body: command.Encode(body)}
-	s.sign(&cmd)
+	cmd, o := command.Cmd{Session: s.id, Op: op, Body: command.Encode(body)}, &outgoing{session: s}
+	cmd.Seq, cmd.Floor, cmd.Done = o.Sign()
 	answer := c.Start(cmd, linger)
 	return func(ctx context.Context) (command.Result, error) {
 		res, err := answer(ctx)
-		return s.conclude(ctx, &cmd, res, err)
+		return s.conclude(ctx, op, o, res, err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -216,13 +215,15 @@ func (s *Session) routed(stop func()) {
 
 // Do sends one command of the session and waits for its outcome. It is how the
 // primitives are built. The command is applied at most once, however often it is
-// sent. Errors: those of [consensus.Client.Do], and [consensus.ErrSessionExpired].
+// sent. If the cluster has no room for its answer, it waits for that.
+// Errors: those of [consensus.Client.Do], and [consensus.ErrSessionExpired].
 // An unknown outcome can be asked for again through [consensus.UnknownError].Retry.
 //
 // Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
 // kv.Ephemeral.
 func (s *Session) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
-	return s.DoAt(ctx, s.Sequence(), op, body)
+	_, res, err := s.submit(ctx, command.Cmd{Op: op, Body: command.Encode(body)}, nil, op == command.OpSuspend)
+	return res, err
 }
 
 // DoOnce is Do for a call that its caller has named, beyond this session.
@@ -230,7 +231,8 @@ func (s *Session) Do(ctx context.Context, op command.Op, body command.Message) (
 // Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
 // kv.Ephemeral.
 func (s *Session) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
-	return s.send(ctx, command.Cmd{Seq: s.Sequence(), Op: op, Body: command.Encode(body), Once: once}, false)
+	_, res, err := s.submit(ctx, command.Cmd{Op: op, Body: command.Encode(body), Once: once}, nil, false)
+	return res, err
 }
 
 // GiveBack is Do for what frees something that nobody has any more, and had not when the
@@ -238,7 +240,8 @@ func (s *Session) DoOnce(ctx context.Context, once command.OnceKey, op command.O
 //
 // Deprecated: This is internal wiring. Use lock.Hold.Unlock or [Session.Close] to release what a session holds.
 func (s *Session) GiveBack(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
-	return s.send(ctx, command.Cmd{Seq: s.Sequence(), Op: op, Body: command.Encode(body)}, true)
+	_, res, err := s.submit(ctx, command.Cmd{Op: op, Body: command.Encode(body)}, nil, true)
+	return res, err
 }
 
 // Sequence reserves the number of a command. The command must be sent with DoAt, or its
@@ -252,69 +255,12 @@ func (s *Session) Sequence() uint64 {
 	return s.books.next()
 }
 
-// DoAt is Do for a reserved sequence.
+// DoAt is Do for a reserved sequence. It does not wait if the cluster has no room for the answer.
 //
 // Deprecated: This is internal wiring. Pass the session to a primitive, as with lock.WithSession or
 // kv.Ephemeral.
 func (s *Session) DoAt(ctx context.Context, seq uint64, op command.Op, body command.Message) (command.Result, error) {
-	return s.send(ctx, command.Cmd{Seq: seq, Op: op, Body: command.Encode(body)}, op == command.OpSuspend)
-}
-
-// send sends a command and enters in the books what became of it. Once the session is left to
-// the next process only what is due goes out.
-func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.Result, error) {
-	cmd.Session, cmd.Headroom = s.id, callctx.Headroom(ctx)
-	// What whoever is told of the end would give back now is the next process's.
-	if left := s.sign(&cmd); left && !due {
-		return command.Result{Code: command.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)
-	}
-	res, err := s.keeper.Do(ctx, cmd)
-	return s.conclude(ctx, &cmd, res, err)
-}
-
-// conclude records the outcome of a command.
-func (s *Session) conclude(ctx context.Context, cmd *command.Cmd, res command.Result, err error) (command.Result, error) {
-	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
-		if !cmd.Op.Locks() { // only a release keeps this write from being applied under the next hold (protocol 38)
-			s.keeper.recallLocks()
-		}
-		// The answer stays in the cluster for as long as the sequence is not settled.
-		seq := cmd.Seq // or every command would be on the heap for the few that get here
-		s.record(func(b *books) { b.mayRetry(seq) })
-		u.Settled(func() {
-			s.record(func(b *books) {
-				b.settle(seq)
-				b.received += worthAcknowledging // its size is not known here
-			})
-		})
-		// What is in the error of a context that has ended may be of another session.
-		if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
-			s.end(s.expiry())
-		}
-		return res, err
-	}
-	s.record(func(b *books) {
-		if err == nil { // an answer proves that the command's list of settled sequences was applied with it
-			b.told(cmd.Done)
-			b.receive(cmd, len(res.Body))
-		}
-		b.settle(cmd.Seq)
-	})
-	// Another N is a session that the command names. Its end is not that of this one.
-	if err == nil && res.Code == command.NoSession && (res.N == 0 || res.N == uint64(s.id)) {
-		s.end(s.expiry())
-		return res, fmt.Errorf("session %s: %w", s.ID(), consensus.ErrSessionExpired)
-	}
-	return res, err
-}
-
-// sign adds to a command what the cluster may forget. left says that the session is another
-// process's.
-func (s *Session) sign(cmd *command.Cmd) (left bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	cmd.Floor, cmd.Done = s.books.acknowledge()
-	return s.left
+	return s.send(ctx, command.Cmd{Op: op, Body: command.Encode(body)}, &outgoing{session: s, signature: signature{seq: seq}}, op == command.OpSuspend)
 }
 
 func (s *Session) record(fn func(*books)) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -50,7 +51,8 @@ type Client struct {
 	mu     sync.Mutex // guards what follows
 	calls  map[uint64]*call
 	last   uint64 // id of the newest call
-	bytes  int    // of all outstanding calls
+	urgent int    // calls that do not count against the bounds
+	bytes  int    // of the other calls
 	link   link   // where calls go now; nil while there is no leader
 	closed bool
 
@@ -58,11 +60,15 @@ type Client struct {
 	lingering   []*call
 	lingerTimer *time.Timer
 
-	// Holding writes back: see gate.go.
-	gates     [flow.Lines]gate // that of flow.Prompt stays empty
-	backlog   Backlog
-	warned    throttle.Log
-	abandoned map[uint64]*call // writes that were given up and that the link has yet to answer
+	// Holding calls back: see gate.go.
+	gates      [gateCount]flow.Gate[*call]
+	places     flow.Places
+	answerSize int // of recent reads
+	backlog    Backlog
+	warned     throttle.Log
+
+	// Calls whose callers have left: see abandon.go.
+	abandoned map[uint64]*call // that the link has yet to answer or skip
 	strays    bool             // the leader may still have such writes from an earlier link
 
 	// Letting leases overtake: see overtake.go.
@@ -82,32 +88,37 @@ type Client struct {
 //	answered                  the result, whichever attempt brought it
 //	refused by this node      ErrOverloaded, ErrClosed or ErrNoQuorum: nothing happened
 //	given up, never written   ErrNoQuorum: nothing happened
-//	given up, once written    ErrUnknown: it may be in the log. Retry asks by its sequence
+//	given up, once written    ErrUnknown: it may be in the log. Retry returns the answer if that
+//	                          has arrived since, and otherwise asks by its sequence
 type call struct {
-	id      uint64
-	cmd     []byte
-	issued  time.Time // see issuedAt
-	op      command.Op
-	session command.SessionID
-	line    flow.Line       // flow.Prompt for a query, which is never held back
-	prompt  bool            // may take the express lane
-	retry   bool            // asks for the outcome of a call that was given up
-	ctx     context.Context // the caller's
-	query   bool
-	linger  bool // see Client.Start
-	urgent  bool // taken beyond the bounds on what is outstanding
-	done    chan struct{}
-	stage   atomic.Uint32 // handed, left, withdrawn: with the present link
+	id       uint64
+	cmd      []byte        // nil until it is signed
+	size     int           // of cmd; an estimate if it was made without a sequence
+	signer   flow.Signer   // nil if the command has come with its sequence, or needs none
+	unsigned command.Cmd   // until it is signed
+	since    time.Duration // when it was made, on the clock of the gates
+	first    *call         // of a retry: the call whose outcome it asks for
+	issued   time.Time     // see issuedAt
+	op       command.Op
+	session  command.SessionID
+	line     flow.Line       // flow.Prompt for a query
+	prompt   bool            // may take the express lane
+	ctx      context.Context // the caller's
+	query    bool
+	linger   bool // see Client.Start
+	urgent   bool // taken beyond the bounds on what is outstanding
+	done     chan struct{}
+	stage    atomic.Uint32 // handed, left, withdrawn: with the present link
 
 	// What follows is guarded by Client.mu; after done is closed it is the caller's.
 	link    link // has it and has not answered; nil: waits for the next link
 	unsure  bool // some earlier attempt may be in the log: sticky (protocol 25)
 	over    bool
-	held    bool // waits in a gate
-	heldAt  time.Duration
-	parcel  flow.Parcel // its room in the window of its gate
-	express bool        // the link has it in the express lane
-	decoded bool        // named is set
+	held    *flow.Waiter[*call] // its place in the queue of a gate, or nil
+	parcel  flow.Parcel         // its room in the window of its gate
+	late    *command.Result     // the answer, if it has arrived after the caller had left
+	express bool                // the link has it in the express lane
+	decoded bool                // named is set
 	named   []command.HoldRef
 	result  command.Result
 	err     error
@@ -147,8 +158,8 @@ func (c *Client) Genesis() uint64 {
 // Do brings a command to the leader and returns its answer once it is applied: a majority then has
 // it on disk. The command is sent again after every lost stream and change of leader until ctx
 // ends, so cmd carries a session and a sequence, or is harmless when it is applied twice.
-// Writes wait on this node while the cluster is behind, and commands about sessions and locks
-// overtake them.
+// Commands wait on this node while the cluster is behind, and those about sessions and locks
+// overtake the writes.
 //
 // A refusal by the machine is an answer: see the Code of the result. Errors are ErrNoQuorum
 // (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded beyond 16 384 outstanding
@@ -162,21 +173,42 @@ func (c *Client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error
 	return c.send(ctx, k)
 }
 
-// newCall checks and encodes a command.
+// newCall checks a command, and encodes it unless ctx has a signer for it.
 func (c *Client) newCall(ctx context.Context, cmd *command.Cmd) (*call, error) {
 	if err := c.permittedCommand(cmd); err != nil {
 		return nil, err
 	}
-	// Encoded once and before anything else, so that every attempt sends the same command.
-	b := cmd.Encode()
-	if len(b) > protocol.MaxCommand {
-		return nil, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
-	}
-	line := flow.LineOf(cmd.Op, len(b))
-	return &call{
-		cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session, line: line, prompt: line == flow.Prompt && !flow.IsBarrier(cmd),
+
+	k := &call{
+		signer: callctx.Signer(ctx), size: flow.UnsignedSize(cmd), issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session,
 		urgent: cmd.Op.Urgent(), done: make(chan struct{}),
-	}, nil
+	}
+	switch {
+	case k.signer == nil:
+		k.cmd = cmd.Encode()
+	case k.size+flow.MaxSignature > protocol.MaxCommand: // only the encoding shows whether it fits
+		k.cmd = flow.Sign(cmd, k.signer)
+	default:
+		k.unsigned = *cmd
+	}
+	if k.cmd != nil {
+		k.size = len(k.cmd)
+	}
+	if k.size > protocol.MaxCommand {
+		return nil, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, k.size, protocol.MaxCommand)
+	}
+
+	k.line = flow.LineOf(cmd.Op, k.size)
+	k.prompt = k.line == flow.Prompt && !flow.IsBarrier(cmd)
+	return k, nil
+}
+
+// sign gives a command that is about to be sent its sequence. It is encoded once, so that every attempt
+// sends the same command. Client.mu is held.
+func (k *call) sign() {
+	if k.cmd == nil {
+		k.cmd, k.unsigned = flow.Sign(&k.unsigned, k.signer), command.Cmd{}
+	}
 }
 
 // Query reads the state linearizably: what it returns was current at some moment
@@ -217,7 +249,8 @@ func (c *Client) queryOnce(ctx context.Context, q *command.Query) (command.Resul
 			return r, err
 		}
 	}
-	return c.send(ctx, &call{cmd: command.Encode(q), query: true, prompt: promptQuery(q), done: make(chan struct{})})
+	encoded := command.Encode(q)
+	return c.send(ctx, &call{cmd: encoded, size: len(encoded), query: true, prompt: promptQuery(q), done: make(chan struct{})})
 }
 
 // send returns when a call is answered, refused or given up. The caller's goroutine only waits: it
@@ -255,14 +288,17 @@ func (c *Client) add(ctx context.Context, k *call) error {
 	case ctx.Err() != nil:
 		return errTooLate
 	// What gives back or renews is never refused here, or a busy node would lose its sessions to
-	// its own load.
-	case !k.urgent && (len(c.calls) >= maxOutstanding || c.bytes+len(k.cmd) > maxOutstandingBytes):
-		return fmt.Errorf("do: %w: %d calls (%d bytes) are outstanding on this node: wait for some of them", outcome.ErrOverloaded, len(c.calls), c.bytes)
+	// its own load. It does not count either, or withdrawing abandoned calls would refuse others.
+	case k.urgent:
+		c.urgent++
+	case len(c.calls)-c.urgent >= maxOutstanding || c.bytes+k.size > maxOutstandingBytes:
+		return fmt.Errorf("do: %w: %d calls (%d bytes) are outstanding on this node: wait for some of them", outcome.ErrOverloaded, len(c.calls)-c.urgent, c.bytes)
+	default:
+		c.bytes += k.size
 	}
 	c.last++
-	k.id, k.ctx = c.last, ctx
+	k.id, k.ctx, k.since = c.last, ctx, c.now()
 	c.calls[k.id] = k
-	c.bytes += len(k.cmd)
 	if c.link != nil {
 		c.dispatch(k)
 	}
@@ -288,17 +324,29 @@ func (c *Client) tooLate(ctx context.Context, k *call) error {
 // hand gives calls to a link, which only queues them, or to the gate before it. It overwrites
 // calls. c.mu is held.
 func (c *Client) hand(l link, calls ...*call) {
-	var express []*call
-	ordinary := calls[:0]
+	passed := calls[:0]
 	for _, k := range calls {
 		k.link = l
 		k.stage.Store(handed)
-		if k.express = c.overtakes(k); k.express {
+		if k.express = c.overtakes(k); !c.hold(k) {
+			passed = append(passed, k)
+		}
+	}
+	transmit(l, passed)
+}
+
+// transmit signs calls and queues each in its lane of l. It overwrites calls. Client.mu is held.
+func transmit(l link, calls []*call) {
+	var express []*call
+	ordinary := calls[:0]
+	for _, k := range calls {
+		if k.sign(); k.express {
 			express = append(express, k)
-		} else if !c.hold(k) {
+		} else {
 			ordinary = append(ordinary, k)
 		}
 	}
+
 	l.take(ordinary...)
 	if len(express) > 0 {
 		l.takeExpress(express...)
@@ -353,7 +401,11 @@ func (c *Client) linked() bool {
 func (c *Client) finish(k *call) {
 	if _, ok := c.calls[k.id]; ok {
 		delete(c.calls, k.id)
-		c.bytes -= len(k.cmd)
+		if k.urgent {
+			c.urgent--
+		} else {
+			c.bytes -= k.size
+		}
 	}
 	c.unhold(k)
 	k.over = true
@@ -375,10 +427,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 		k := c.calls[r.ID]
 		// The caller has given up, or another attempt was answered first.
 		if k == nil {
-			if gone := c.abandoned[r.ID]; gone != nil && gone.link == l {
-				delete(c.abandoned, r.ID)
-				c.gates[gone.line].window.Done(gone.parcel, now)
-			}
+			c.settleAbandoned(l, r, now)
 			continue
 		}
 		if r.Verdict == protocol.Answered {
@@ -387,6 +436,9 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 			if k.unsure && !k.query && command.OutcomeLost(k.op, &r.Result) {
 				k.err = c.unknown(k, lost)
 			}
+			if k.signer != nil && !k.unsure && !k.op.Sessionless() {
+				k.result = flow.FirstAnswer(k.result)
+			}
 			c.answered(l, k, now)
 			c.finish(k)
 			continue
@@ -394,7 +446,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 		// The leader itself did not know, since it lost its office with the command in the log.
 		k.unsure = k.unsure || r.Verdict == protocol.Uncertain
 		// A held call has no attempt under way: this is a late reply to one of its earlier copies.
-		if k.link == l && !k.held {
+		if k.link == l && k.held == nil {
 			k.link = nil
 			again = true
 			c.refused.Notify()
@@ -476,27 +528,6 @@ func (c *Client) close() {
 	// Without the lock: a route that is running may add another one, which takes it.
 	c.notices.stop()
 }
-
-// unknown is the error of a call that may have reached the log.
-func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
-	return outcome.Unanswered(cause, func(ctx context.Context) (command.Result, error) {
-		// unsure from the start, because the first attempt may be in the log: whatever refuses this
-		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
-		// of room would say so; e has its bytes in memory anyway.
-		again := &call{
-			cmd: k.cmd, issued: k.issued, op: k.op, session: k.session, line: k.line, prompt: k.prompt,
-			retry: true, urgent: true, unsure: true, done: make(chan struct{}),
-		}
-		r, err := c.send(ctx, again)
-		if err == nil && r.Code == command.Stale {
-			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", outcome.ErrOutcomeLost))
-		}
-		return r, err
-	})
-}
-
-// lost is the cause of an outcome that went with its session.
-var lost = fmt.Errorf("%w: %w", outcome.ErrOutcomeLost, outcome.ErrSessionExpired)
 
 // RequireVersion returns nil if the cluster has reached version need, and otherwise a
 // *[outcome.VersionError]. It is for packages that build primitives, which call it before they use a

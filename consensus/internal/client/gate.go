@@ -1,32 +1,30 @@
 package client
 
 import (
-	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 )
 
+// Each line of commands has a gate, which holds its calls back while the link has as many as the cluster
+// applies in about a second, or as a session has room for. That keeps the leader's queue short for other
+// nodes, and a call that is given up while it waits here has certainly not happened. Reads have a gate
+// too, which closes only while most of their answers come too late.
+
 const (
-	gateTime  = time.Second // the least Target of a gate's window
+	readGate  = int(flow.Lines) // its index, behind those of the lines
+	gateCount = readGate + 1
+
+	gateTime  = time.Second // the least target of a line's gate
 	gateBytes = 16 << 20
-	// gateCommands always pass, so that one is uploaded while the other is replicated.
-	gateCommands = 2
 
 	heldWarnAfter = 2 * time.Second
 	heldWarnEvery = time.Minute
 )
 
-// gate holds back the commands of one line while the link has as many as the cluster applies in
-// about a second. That keeps the leader's queue short for other nodes, and a command that is given
-// up while it waits here has certainly not happened. Client.mu guards it.
-type gate struct {
-	window flow.Window
-	queue  []*call // in order; calls that are no longer held are skipped
-}
-
-// Backlog describes the writes and task commands that a client holds back.
+// Backlog describes the commands that a client holds back.
 type Backlog struct {
 	Calls int    // waiting now
 	Bytes int    // of those calls
@@ -42,80 +40,136 @@ func (c *Client) resetGates() {
 		c.unhold(k)
 		k.parcel = flow.Parcel{}
 	}
-	c.strays = c.strays || len(c.abandoned) > 0
-	clear(c.abandoned)
-	for line := range c.gates {
-		c.gates[line] = gate{window: flow.Window{Target: max(gateTime, 2*c.cfg.Pace.ElectionTimeout()), Max: gateBytes}}
+	for _, k := range c.abandoned {
+		c.strays = c.strays || k.stray()
 	}
+	clear(c.abandoned)
+
+	for line := range flow.Lines {
+		c.gates[line] = flow.NewGate[*call](max(gateTime, 2*c.cfg.Pace.ElectionTimeout()), gateBytes)
+	}
+	c.gates[readGate] = flow.NewGate[*call](0, gateBytes)
 }
 
-// hold queues k and reports true, unless k may go to the link at once. A release takes no room,
-// but stays behind the writes that are held. c.mu is held.
+// gateOf returns the gate in which k waits or takes room. A release waits among the writes.
+func (c *Client) gateOf(k *call) *flow.Gate[*call] {
+	switch {
+	case k.query:
+		return &c.gates[readGate]
+	case k.releases():
+		return &c.gates[flow.Writes]
+	}
+	return &c.gates[k.line]
+}
+
+// takesRoom is false for the calls that keep a lease or give something back, which never wait for room.
+func (k *call) takesRoom() bool {
+	if k.query {
+		return !k.prompt
+	}
+	return !k.op.Urgent() && !k.releases()
+}
+
+// inFlight reports whether k has room in the window of its gate.
+func (k *call) inFlight() bool { return k.parcel != flow.Parcel{} }
+
+// hold queues k and reports true, unless k may go to the link at once. A release takes no room, but stays
+// behind the writes that are held unless it may overtake them. c.mu is held.
 func (c *Client) hold(k *call) bool {
-	g := &c.gates[k.line]
+	g := c.gateOf(k)
 	switch {
 	case k.releases():
-		if g = &c.gates[flow.Writes]; len(g.queue) == 0 {
+		if k.express || g.Waiting() == 0 {
 			return false
 		}
-	case k.line == flow.Prompt || k.inFlight(): // the latter was refused, and has kept its room
+	case !k.takesRoom() || k.inFlight(): // the latter was refused, and has kept its room
 		return false
-	case len(g.queue) == 0 && g.pass(k, c.now()):
+	case g.Waiting() == 0 && c.pass(k, c.now()):
 		return false
-	default:
+	case !k.query:
 		c.backlog.Calls++
-		c.backlog.Bytes += len(k.cmd)
+		c.backlog.Bytes += k.size
 		c.backlog.Total++
 	}
-	k.held, k.heldAt = true, c.now()
-	g.queue = append(g.queue, k)
+
+	k.held, k.express = g.Push(k, k.order(), k.since), false
 	return true
+}
+
+// order says how k may be reordered under overload. A command that has its sequence already is never
+// overtaken, because it may be in the log, or its session may be waiting for it.
+func (k *call) order() flow.Order {
+	switch {
+	case k.releases():
+		return flow.NeverOvertakes
+	case !k.query && (k.cmd != nil || callctx.Ordered(k.ctx)):
+		return flow.NeverOvertaken
+	}
+	return flow.AnyOrder
 }
 
 func (c *Client) unhold(k *call) {
-	if k.held && k.line != flow.Prompt {
-		c.backlog.Calls--
-		c.backlog.Bytes -= len(k.cmd)
+	if k.held == nil {
+		return
 	}
-	k.held = false
+	c.gateOf(k).Remove(k.held)
+	k.held = nil
+
+	if k.takesRoom() && !k.query {
+		c.backlog.Calls--
+		c.backlog.Bytes -= k.size
+	}
 }
 
-// pass counts k as in flight if there is room for it.
-func (g *gate) pass(k *call, now time.Duration) bool {
-	if k.line == flow.Prompt {
+// pass reports whether there is room for k, and then counts it as in flight. c.mu is held.
+func (c *Client) pass(k *call, now time.Duration) bool {
+	if !k.takesRoom() {
 		return true
 	}
-	if len(k.cmd) > g.window.Free(now) && g.window.Parcels() >= gateCommands {
+
+	g, size := c.gateOf(k), k.size
+	if k.query {
+		size += c.answerSize
+	} else if !c.places.Allow(g.Parcels(), c.commandsInFlight()) {
 		return false
 	}
-	k.parcel = g.window.Send(len(k.cmd), now)
+	if !g.Fits(size, now) {
+		return false
+	}
+
+	k.parcel = g.Send(size, now)
 	return true
+}
+
+func (c *Client) commandsInFlight() (n int) {
+	for line := range flow.Lines {
+		n += c.gates[line].Parcels()
+	}
+	return n
 }
 
 // admit gives the link the held calls for which there is room. c.mu is held.
 func (c *Client) admit(now time.Duration) {
-	for line := range c.gates {
-		g := &c.gates[line]
-		var batch []*call
-		for len(g.queue) > 0 && (!g.queue[0].held || g.pass(g.queue[0], now)) {
-			if k := g.queue[0]; k.held {
-				c.unhold(k)
-				batch = append(batch, k)
-			}
-			g.queue[0], g.queue = nil, g.queue[1:]
+	var batch []*call
+	for i := range c.gates {
+		g := &c.gates[i]
+		for w := g.Next(now); w != nil && c.pass(w.Call, now); w = g.Next(now) {
+			k := w.Call
+			c.unhold(k)
+			k.express = !k.releases() && c.overtakes(k)
+			batch = append(batch, k)
 		}
-		if len(batch) > 0 {
-			c.link.take(batch...)
-		}
+	}
+
+	if len(batch) > 0 {
+		transmit(c.link, batch)
 	}
 }
 
 // answered frees the room of a call that l has answered. c.mu is held.
 func (c *Client) answered(l link, k *call, now time.Duration) {
-	if k.inFlight() {
-		c.gates[k.line].window.Done(k.parcel, now)
-		k.parcel = flow.Parcel{}
-	}
+	c.freeRoom(k, &k.result, true, now)
+
 	// It went through the leader's queue of writes, behind whatever earlier links had left there.
 	queued := k.line == flow.Writes || (k.releases() && !k.express)
 	if queued && k.link == l && k.err == nil && k.result.Code != command.Invalid {
@@ -123,41 +177,32 @@ func (c *Client) answered(l link, k *call, now time.Duration) {
 	}
 }
 
-// abandon takes note of a call that was given up. If the leader may still apply it, it keeps its
-// room until the answer comes. c.mu is held.
-func (c *Client) abandon(k *call) {
-	c.strays = c.strays || (k.unsure && k.line != flow.Prompt)
-	switch {
-	case !k.inFlight():
-	case k.link != nil && k.stage.Load() == left:
-		c.abandoned[k.id] = k
-	default:
-		c.gates[k.line].window.Drop(k.parcel, c.now())
+// freeRoom takes an answered call out of its window. wanted says that its caller is still waiting.
+// c.mu is held.
+func (c *Client) freeRoom(k *call, res *command.Result, wanted bool, now time.Duration) {
+	if !k.inFlight() {
+		return
 	}
-	c.admit(c.now())
+	c.gateOf(k).Done(k.parcel, wanted, now)
+	k.parcel = flow.Parcel{}
+
+	if k.query {
+		c.answerSize += (len(res.Body) - c.answerSize) / 8
+	} else if k.signer != nil { // the sessions of other sites must not slow down this node's
+		c.places.Answered(res)
+	}
 }
 
-// inFlight reports whether k takes room in the window of its gate.
-func (k *call) inFlight() bool { return k.parcel != flow.Parcel{} }
-
-// longestHeld returns how long the oldest held call has waited. It drops the calls that are no
-// longer held, which would keep their memory behind a call that cannot pass. c.mu is held.
-func (c *Client) longestHeld(now time.Duration) (longest time.Duration) {
-	for line := range c.gates {
-		g := &c.gates[line]
-		g.queue = slices.DeleteFunc(g.queue, func(k *call) bool { return !k.held })
-		if len(g.queue) > 0 {
-			longest = max(longest, now-g.queue[0].heldAt)
-		}
-	}
-	return longest
-}
-
-// warnOfBacklog logs that writes have waited long, at most once in heldWarnEvery.
+// warnOfBacklog logs that commands have waited long, at most once in heldWarnEvery.
 func (c *Client) warnOfBacklog() {
 	c.mu.Lock()
-	waited, backlog := c.longestHeld(c.now()), c.backlog
+	var waited time.Duration
+	for line := range flow.Lines {
+		waited = max(waited, c.gates[line].LongestWait(c.now()))
+	}
+	backlog := c.backlog
 	c.mu.Unlock()
+
 	if waited >= heldWarnAfter && c.warned.Allow("", heldWarnEvery) {
 		c.cfg.Logger.Warn("consensus: writes are held back because the cluster applies them more slowly than this node makes them: "+
 			"write less at once, or run 'clatter doctor' to see whether a voter is slow",

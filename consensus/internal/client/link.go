@@ -39,6 +39,10 @@ const (
 	// lookEvery is how long a leader may owe answers and say nothing before it is doubted.
 	lookEvery = 100 * time.Millisecond
 	retryMax  = 250 * time.Millisecond
+
+	// frameBytes is the size at which a frame takes no further call. The leader proposes only whole
+	// frames, so on a narrow link a large one would keep it from replicating during the upload.
+	frameBytes = 16 << 10
 )
 
 // run keeps a link to the leader until ctx ends. Calls are made without it and wait for the next
@@ -336,7 +340,7 @@ func (l *RemoteLink) greet(sessions []command.SessionID) bool {
 	return false
 }
 
-// write sends whatever was queued while the last frame was written as one frame, unless owner is paused.
+// write sends whatever was queued while the last frame was written in one write, unless owner is paused.
 // owner is l, or the link whose express lane l is.
 func (l *RemoteLink) write(ctx context.Context, owner *RemoteLink) {
 	var buf []byte
@@ -361,7 +365,13 @@ func (l *RemoteLink) write(ctx context.Context, owner *RemoteLink) {
 		}
 		calls := l.out.Take()
 		for len(calls) > 0 {
-			buf, calls = appendCalls(buf, calls)
+			var skipped []protocol.Reply
+			if buf, calls, skipped = appendCalls(buf, calls); len(skipped) > 0 {
+				l.client.settle(owner, skipped)
+			}
+			if len(buf) < protocol.FrameTarget {
+				continue
+			}
 			if l.stream.WriteFrames(buf) != nil {
 				return
 			}
@@ -373,15 +383,16 @@ func (l *RemoteLink) write(ctx context.Context, owner *RemoteLink) {
 	}
 }
 
-// appendCalls appends one frame of the first calls of a kind and returns the rest.
-func appendCalls(b []byte, calls []*call) ([]byte, []*call) {
+// appendCalls appends one frame of the first calls of a kind and returns the rest. skipped has a refusal
+// for each call that was withdrawn, which frees its room.
+func appendCalls(b []byte, calls []*call) (_ []byte, rest []*call, skipped []protocol.Reply) {
 	at, typ := len(b), protocol.FrameCommands
 	if calls[0].query {
 		typ = protocol.FrameQueries
 	}
 	b = wire.BeginFrame(b, typ)
 	n := 0
-	for n < min(len(calls), protocol.MaxBatch) && calls[n].query == calls[0].query && len(b)-at < protocol.FrameTarget {
+	for n < min(len(calls), protocol.MaxBatch) && calls[n].query == calls[0].query && len(b)-at < frameBytes {
 		k := calls[n]
 		// The first one always goes in, since a command alone is smaller than a frame. 64 bytes
 		// are more than its id, its length and its wait take.
@@ -391,11 +402,13 @@ func appendCalls(b []byte, calls []*call) ([]byte, []*call) {
 		// Not one that was withdrawn: its caller has been told that nothing happened.
 		if k.leave() {
 			b = protocol.AppendItem(b, k.id, k.outgoing())
+		} else if k.stage.Load() == withdrawn {
+			skipped = append(skipped, protocol.Reply{ID: k.id, Verdict: protocol.NotTaken})
 		}
 		n++
 	}
 	wire.EndFrame(b, at)
-	return b, calls[n:]
+	return b, calls[n:], skipped
 }
 
 // read takes answers and events from one of the link's streams until it ends.

@@ -74,14 +74,14 @@ func (l *local) propose(calls []*call, express bool) {
 	defer clear(l.single[:])
 	var back []*call // for another try
 	for _, k := range calls {
+		// Set before the voter has it: from then on it may be in the log.
+		k.stage.Store(left)
 		if k.query {
 			if !l.read(k) {
 				back = append(back, k)
 			}
 			continue
 		}
-		// Set before the voter has it: from then on it may be in the log.
-		k.stage.Store(left)
 		batch = append(batch, protocol.Proposal{Sink: l, ID: k.id, Op: k.op, Express: express, Cmd: k.outgoing()})
 	}
 	if len(batch) > 0 && !l.leader.Propose(batch...) {

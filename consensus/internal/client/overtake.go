@@ -51,7 +51,7 @@ func (c *Client) promote(l link) {
 	var batch []*call
 	var writes *precedence
 	for _, k := range c.calls {
-		if k.link != l || k.express || !k.prompt {
+		if k.link != l || k.express || !k.prompt || (k.held != nil && !k.releases()) {
 			continue
 		}
 		if k.releases() && writes == nil {
@@ -61,7 +61,7 @@ func (c *Client) promote(l link) {
 			continue
 		}
 		k.express = true
-		if k.held {
+		if k.held != nil {
 			c.unhold(k)
 			batch = append(batch, k)
 			continue
@@ -71,6 +71,9 @@ func (c *Client) promote(l link) {
 		batch = append(batch, &call{id: k.id, cmd: k.cmd, op: k.op, query: k.query})
 	}
 	sortCalls(batch)
+	for _, k := range batch {
+		k.sign()
+	}
 	l.takeExpress(batch...)
 }
 
@@ -106,15 +109,17 @@ func (c *Client) precedence() *precedence {
 		return &precedence{}
 	}
 	p := &precedence{all: math.MaxUint64, scopes: map[flow.Scope]uint64{}}
-	for id := range c.abandoned {
-		p.all = min(p.all, id)
+	for id, k := range c.abandoned {
+		if k.stray() {
+			p.all = min(p.all, id)
+		}
 	}
 	for id, k := range c.calls {
 		if k.line == flow.Prompt {
 			continue
 		}
 		// Unlock ends the hold's context and sends the release before such a caller has woken up.
-		if k.retry || k.ctx.Err() != nil {
+		if k.first != nil || k.ctx.Err() != nil {
 			p.all = min(p.all, id)
 		}
 		if slices.Contains(k.holds(), command.HoldRef{}) { // a guard that has only a token
@@ -138,8 +143,13 @@ func (p *precedence) precede(k *call) bool {
 // holds returns the holds that a command needs or ends. It decodes the command on first use,
 // because only a congested link asks. Client.mu is held.
 func (k *call) holds() []command.HoldRef {
-	if !k.decoded {
-		k.decoded, k.named = true, flow.Holds(k.cmd)
+	switch {
+	case k.decoded:
+	case k.cmd == nil:
+		k.named = flow.HoldsOf(&k.unsigned)
+	default:
+		k.named = flow.Holds(k.cmd)
 	}
+	k.decoded = true
 	return k.named
 }

@@ -214,11 +214,9 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	if r.retainable() {
 		r.Value = []byte(command.ValueRetain)
 	}
-	seq := s.Sequence()
-	// Before the command is sent: the grant may come before its answer.
-	s.Await(seq, r.Space, r.Name)
-	res, err = s.DoAt(ctx, seq, command.OpAcquire, &r.Acquire)
-	undo := err != nil && sent(err)
+	seq, res, err := s.Acquire(ctx, &r.Acquire)
+	// Stale says that the answer is gone, and an earlier copy may have been granted.
+	undo := seq != 0 && (res.Code == command.Stale || (err != nil && sent(err)))
 	session.OnRetry(err, func(command.Result) (any, error) { return nil, errUndone })
 	queued := err == nil && res.Code == command.Queued
 	if queued {
@@ -317,7 +315,7 @@ func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint6
 func cancelWait(s *session.Session, space command.Space, name string, seq uint64) {
 	s.Insist(func(ctx context.Context) error {
 		res, err := s.GiveBack(ctx, command.OpCancelWait, &command.CancelWait{Space: space, Name: name, Target: seq})
-		if err == nil && res.Code == command.WindowFull { // nothing was cancelled
+		if err == nil && (res.Code == command.WindowFull || res.Code == command.Stale) { // it may not be cancelled
 			err = session.Refused("cancel", res)
 		}
 		return err

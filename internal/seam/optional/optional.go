@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/flow"
 )
 
 // Versioned is a session.Cluster or a workqueue.Ledger that can check the cluster version without a query.
@@ -21,6 +22,11 @@ type Versioned interface {
 // Starter is a session.Cluster that can queue a command without waiting for it.
 type Starter interface {
 	Start(cmd command.Cmd, linger bool) func(context.Context) (command.Result, error)
+}
+
+// LateSigner is a session.Cluster that asks for a command's sequence number only when it sends the command.
+type LateSigner interface {
+	DoUnsigned(ctx context.Context, cmd command.Cmd, by flow.Signer) (command.Result, error)
 }
 
 // SessionOwner is a workqueue.Ledger that reveals the session of its Do, as a workqueue.Claimer. Without it, a process

@@ -9,6 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -29,28 +31,48 @@ type answerLimit struct {
 	calls, size int
 }
 
-// reach abandons calls before their answers arrive. The cluster keeps those until Retry fetches them.
+// reach fills the limit with answers that the cluster keeps for Retry. A session gives its own up to
+// make room, so only the limit for all sessions may refuse a call.
 func (l answerLimit) reach(c *cell) {
 	c.startAll()
 	c.warmUp()
-	c.allow(slices.Concat(refusals, timeouts)...)
-	c.must(c.admin().SetLimit(c.ctx(), node.LimitSessionAnswerBytes, 1<<30))
-	c.must(c.admin().SetLimit(c.ctx(), l.name, l.value))
-	store, ctx, value := c.a.node.KV("ballast/"), c.ctx(), make([]byte, l.size)
-	c.must(errOf(c.core.node.KV("ballast/").Put(ctx, "value", value)))
-	c.must(errOf(store.Put(ctx, "session", nil)))
-
-	unknown := make([]error, l.calls)
-	for i := range unknown {
-		brief, cancel := context.WithTimeout(ctx, fastLink.Delay)
-		_, unknown[i] = store.Swap(brief, "value", nil, kv.OnceKey("ballast")) // each repeat gets the first result
-		cancel()
-		require.ErrorIs(c.t, unknown[i], consensus.ErrUnknown)
+	lost := []error{consensus.ErrOutcomeLost}
+	if l.name == node.LimitAnswerBytes {
+		c.allow(slices.Concat(refusals, timeouts)...)
+		lost = nil
 	}
-	c.must(pause(ctx, 10*time.Millisecond))
-	require.True(c.t, usage(c, l.name).Full, "the limit is not reached")
+
+	c.must(c.admin().SetLimit(c.ctx(), node.LimitSessionAnswerBytes, 1<<30))
+	unknown := l.loseAnswers(c)
+	require.GreaterOrEqual(c.t, usage(c, l.name).Used, l.value, "the limit is not reached")
+	c.must(c.admin().SetLimit(c.ctx(), l.name, l.value))
+
 	workAtLimit(c, l.name, nil)
 	for _, err := range unknown {
-		c.must(except(errOf(consensus.Retry[kv.Entry](c.ctx(), err)), refusals...))
+		c.must(except(errOf(consensus.Retry[command.Result](c.ctx(), err)), lost...))
 	}
+}
+
+// loseAnswers abandons swaps in the session of node a. They have reserved sequences, so the node ignores
+// their answers, as if those had been lost with the link.
+func (l answerLimit) loseAnswers(c *cell) []error {
+	ctx, value := c.ctx(), make([]byte, l.size)
+	hold, err := c.a.node.Mutex("ballast").Lock(ctx)
+	c.must(err)
+	s := hold.Guard().Session.(*session.Session)
+	c.must(hold.Unlock(ctx))
+
+	swap := command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "ballast/value", WantOld: true}}}
+	unknown := make([]error, l.calls)
+	for i := range unknown {
+		if i == 0 || l.size > 1 {
+			c.must(errOf(c.core.node.KV("ballast/").Put(ctx, "value", value)))
+		}
+		brief, cancel := context.WithTimeout(ctx, fastLink.Delay)
+		_, unknown[i] = s.DoAt(brief, s.Sequence(), command.OpTxn, &swap)
+		cancel()
+		require.ErrorIs(c.t, unknown[i], consensus.ErrUnknown)
+		c.must(pause(ctx, 10*time.Millisecond))
+	}
+	return unknown
 }
