@@ -73,12 +73,19 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, ErrNotFound) && !errors.Is(err, errNoGroup):
 		http.Error(w, "no such shard", http.StatusNotFound)
 	case err != nil:
-		h.group.warn("cannot route a request to the owner of its shard", err)
+		h.warn(r, "cannot route a request to the owner of its shard", err)
 		unavailable(w)
 	case to.local != nil:
 		to.local.serve(w, withoutForwardingHeaders(r), h.next)
 	default:
 		h.forward(w, r, to)
+	}
+}
+
+// warn logs the failure of a request, unless its client has disconnected, which says nothing about the owner.
+func (h *router) warn(r *http.Request, msg string, err error) {
+	if !errors.Is(r.Context().Err(), context.Canceled) {
+		h.group.warn(msg, err)
 	}
 }
 
