@@ -138,8 +138,9 @@ func TestOneQueuesRefusalLeavesTheOthersOfItsCommandAlone(t *testing.T) {
 		for i, want := range []error{nil, nil, ErrFull, ErrNotFound, ErrDuplicate, nil, nil, nil, nil} {
 			require.ErrorIs(t, calls[i].err, want, calls[i].queue)
 		}
-		require.Len(t, s.batches, 1)
+		require.Len(t, s.batches, 2)
 		require.Equal(t, 6, s.batches[0].parts)
+		require.Equal(t, 2, s.batches[1].parts, "the submits to the small queue, each by itself")
 		require.Less(t, fmt.Sprintf("%20s", calls[0].id), fmt.Sprintf("%20s", calls[8].id), "the order within a queue")
 		for queue, want := range map[string]int{"a": 2, "small": 2, "orphan": 0, "unique": 1, "paused": 2, "deleted": 1, "named": 1} {
 			s.requireReady(queue, want)

@@ -125,16 +125,19 @@ func partResults(res command.Result, n int) ([]command.Result, error) {
 
 // batchSupport records whether the cluster takes batches.
 type batchSupport struct {
-	wanted atomic.Bool // the node has several queues, and they are of its own site
+	wanted atomic.Bool // the node has several queues
 	known  atomic.Bool
 	asked  atomic.Pointer[time.Time]
 }
 
-// combines reports whether queues share commands. It does not block: until the cluster is known to
-// have the version, it asks in the background, once in upgradePoll.
-func (e *Engine) combines() bool {
+// combines reports whether queues share commands. It does not block.
+func (e *Engine) combines() bool { return e.batches.wanted.Load() && e.takesBatches() }
+
+// takesBatches reports whether the cluster is known to take batches. It does not block: until the
+// cluster has shown the version, it asks in the background, once in upgradePoll.
+func (e *Engine) takesBatches() bool {
 	s := &e.batches
-	if known := s.known.Load(); known || !s.wanted.Load() {
+	if known := s.known.Load(); known || e.Remote {
 		return known
 	}
 	if last := s.asked.Load(); (last == nil || time.Since(*last) >= upgradePoll) && s.asked.CompareAndSwap(last, new(time.Now())) {

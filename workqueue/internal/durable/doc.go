@@ -11,6 +11,13 @@
 // session, as batches (see combiner). Each queue keeps its own outbox and limits, and gets its own
 // result. Whatever needs more than one commit, such as a retry, is sent alone.
 //
+// # Submits under overload
+//
+// A queue's outbox is a flow.Gate: while callers give up in flight, it skips those who are about to,
+// so concurrent submits have no order. If a flight is refused as a whole, its submissions are sent again
+// to be judged separately. A full queue's refusal also answers the submissions that were waiting by then
+// (see fullness). A submit with a OnceKey does not use the outbox.
+//
 // # Stealing
 //
 // A node claims as many tasks as its workers run in 50 ms, and more under scheduling delay (see

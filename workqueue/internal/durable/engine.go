@@ -35,6 +35,8 @@ type Engine struct {
 	upgrade     upgradeWatch
 	batches     batchSupport
 	submits     combiner[*Queue]
+	silence     silence
+	epoch       time.Time // see now
 
 	mu     sync.Mutex // guards what follows
 	queues map[string]*Queue
@@ -45,13 +47,16 @@ type Engine struct {
 // moment, suspends included, and defaults are the settings of a queue that sets none.
 func NewEngine(shared *executor.Env, labels map[string]string, clock func() time.Duration, defaults queuetype.Settings) *Engine {
 	e := &Engine{
-		Env: shared, labels: sortedLabels(labels), clock: clock, defaults: defaults,
+		Env: shared, labels: sortedLabels(labels), clock: clock, defaults: defaults, epoch: time.Now(),
 		cronSlots: make(chan struct{}, activeCrons), borrowers: steal.NewLifelines(shared, peermsg.MethodSpare),
 		queues: map[string]*Queue{}, leases: map[time.Duration]*lease{},
 	}
 	e.submits = combiner[*Queue]{engine: e, limit: flights, send: e.sendSubmits}
 	return e
 }
+
+// now reads the clock of the outboxes.
+func (e *Engine) now() time.Duration { return time.Since(e.epoch) }
 
 // Register registers what other nodes may call.
 func (e *Engine) Register() {
@@ -68,7 +73,7 @@ func (e *Engine) Open(x *executor.Executor, settings command.QueueSettings, set 
 	d := newDurable(e, x)
 	d.configured, d.explicit = settings, set
 	x.Source, e.queues[x.Name] = d, d
-	e.batches.wanted.Store(len(e.queues) > 1 && !e.Remote)
+	e.batches.wanted.Store(len(e.queues) > 1)
 	return d
 }
 

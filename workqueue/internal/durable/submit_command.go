@@ -3,6 +3,7 @@ package durable
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +47,7 @@ func (a *attempt) join(f *flight) bool {
 		return true
 	}
 	a.leave(context.Cause(ended))
-	deliver(f.subs, &reply{err: d.engine.Ledger.Unserved(ended)}, 0)
+	d.land(f, &reply{err: d.engine.Ledger.Unserved(ended)}, 0)
 	return false
 }
 
@@ -88,8 +89,28 @@ func (r *reply) retry(ctx context.Context) (results []command.Result, err error)
 	return results, err
 }
 
-// submit sends a command.Submit, or a batch of them.
-func (e *Engine) submit(ctx context.Context, once command.OnceKey, body command.Message) *reply {
+// submit sends one flight as a command.Submit, or several as a batch. If they are all of one queue, it
+// declares its settings first. Different queues share a command only once theirs are declared.
+func (e *Engine) submit(ctx context.Context, once command.OnceKey, flights []*flight, size int) (r *reply) {
+	began, answers := time.Now(), e.silence.answers.Load()
+	defer func() { e.silence.note(ctx, r.err, began, answers) }()
+
+	least, most := headrooms(flights[0].subs)
+	if d := flights[0].queue; !slices.ContainsFunc(flights, func(f *flight) bool { return f.queue != d }) {
+		if err := d.settings(callctx.WithHeadroom(ctx, most)); err != nil {
+			if ctx.Err() != nil { // the settings may have been made, the tasks were not sent
+				err = e.Ledger.Unserved(ctx)
+			}
+			return &reply{err: err}
+		}
+	}
+
+	now := time.Now()
+	return e.do(callctx.WithIssueTime(callctx.WithHeadroom(ctx, least), now), once, submitBody(flights, size, now))
+}
+
+// do sends a command.Submit, or a batch of them.
+func (e *Engine) do(ctx context.Context, once command.OnceKey, body command.Message) *reply {
 	r, op := &reply{}, command.OpSubmit
 	if batch, ok := body.(*command.Batch); ok {
 		r.parts, op = len(batch.Parts), command.OpSubmitBatch
@@ -117,10 +138,11 @@ func (e *Engine) sendSubmits(queues []*Queue) {
 			continue
 		}
 		least, most := headrooms(f.subs)
-		if least == most && f.subs[0].once.Key == "" && (d.explicit == 0 || d.isDeclared(nil)) {
+		declared := d.explicit == 0 || d.isDeclared(nil)
+		if least == most && declared && !f.separate && !e.silence.lasts() {
 			levels[least] = append(levels[least], f)
 		} else {
-			e.goOrRun(func() { d.flyAlone(f, f.subs); d.land(f) })
+			e.goOrRun(func() { d.flyAlone(f); d.reschedule() })
 		}
 	}
 	limit := load{flightTasks, flightBytes}
@@ -137,31 +159,42 @@ func (e *Engine) sendSubmits(queues []*Queue) {
 	sendChunks(e, last, limit, e.flyTogether)
 }
 
-// flyTogether sends flights as one command.
+// flyTogether sends flights as one command for the combiner, which must not wait for a second commit.
 func (e *Engine) flyTogether(all []*flight, size int) {
+	e.fly(all, size)
+	for _, f := range all {
+		if d := f.queue; f.separate {
+			e.goOrRun(func() { d.sendSeparately(f); d.reschedule() })
+		} else {
+			d.reschedule()
+		}
+	}
+}
+
+// fly sends flights as one command, and lands all but those that it marks as separate. It reorders all.
+func (e *Engine) fly(all []*flight, size int) {
 	a := e.newAttempt(len(all))
 	defer a.cancel(nil)
-	joined := all[:0]
-	for _, f := range all {
+
+	n := 0
+	for i, f := range all {
 		if a.join(f) {
-			joined = append(joined, f)
-		} else {
-			f.queue.land(f)
+			all[n], all[i] = f, all[n]
+			n++
 		}
 	}
-	if len(joined) == 0 {
+	if n == 0 {
 		return
 	}
-	now := time.Now()
-	r := e.submit(callctx.WithIssueTime(callctx.WithHeadroom(a.ctx, joined[0].subs[0].headroom), now), command.OnceKey{}, submitBody(joined, size, now))
-	for i, f := range joined {
-		d := f.queue
-		if r.err == nil && len(f.subs) > 1 && mayConcernOneCaller(r.results[i].Code) {
-			e.goOrRun(func() { d.flyAlone(f, f.subs[:len(f.subs)/2], f.subs[len(f.subs)/2:]); d.land(f) })
-			continue
+
+	r := e.submit(a.ctx, command.OnceKey{}, all[:n], size)
+	for i, f := range all[:n] {
+		f.separate = r.err == nil && f.mayPartlySucceed(r.results[i].Code)
+		if f.separate {
+			f.tooLarge = r.results[i].Code == command.Full
+		} else {
+			f.queue.land(f, r, i)
 		}
-		d.land(f)
-		deliver(f.subs, r, i)
 	}
 }
 
@@ -175,13 +208,6 @@ func submitBody(flights []*flight, size int, now time.Time) command.Message {
 		return part(0)
 	}
 	return command.NewBatch(len(flights), size, part)
-}
-
-// mayConcernOneCaller reports whether some submissions of a refused flight may succeed without the
-// others. Otherwise one large SubmitAll could starve single submits that would fit, and a caller would
-// get the error of another one's predecessor or group.
-func mayConcernOneCaller(c command.Code) bool {
-	return c == command.Full || c == command.NotFound || c == command.Conflict
 }
 
 func headrooms(subs []*submission) (least, most command.Headroom) {

@@ -5,7 +5,7 @@ import "slices"
 // Unused reports whether this node has no submits, waiters, schedules, claims or settings in force at the queue.
 func (d *Queue) Unused() bool {
 	d.mu.Lock()
-	h, busy := d.hand, d.sending > 0 || len(d.crons) > 0
+	h, busy := d.hand, d.sending > 0 || d.outside > 0 || len(d.crons) > 0
 	d.mu.Unlock()
 	return !busy && d.awaited.now() == nil && !d.declaresSettings() && (h == nil || h.unused())
 }

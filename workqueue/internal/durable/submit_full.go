@@ -1,0 +1,81 @@
+package durable
+
+import (
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+const (
+	fullLasts       = 2 * time.Second // for so long after a refusal, the next one is expected
+	leastFullWindow = 16              // tasks
+)
+
+// fullness is what a queue has learned from refusals for lack of room. It lets a full queue answer any
+// number of callers with a few small commands. Queue.mu guards it.
+//
+// A refusal also answers the submissions that are at least as large and were waiting before its command
+// was sent, because their calls were in progress when the queue was full. Later ones have to ask, but it
+// is enough to send a few more of them than the queue has recently accepted.
+type fullness struct {
+	until  time.Duration // see recent
+	window int           // tasks in flight beyond which submissions like the refused one wait
+
+	// The latest refusal that says something about other submissions. reply is nil if there was none.
+	reply    *reply
+	part     int
+	entered  uint64 // the number of the last submission that it may answer
+	least    load
+	headroom command.Headroom
+}
+
+// recent reports whether the queue is probably still full.
+func (u *fullness) recent(now time.Duration) bool { return now < u.until }
+
+// note records the answer to a flight. Each accepted task widens the window and each refused one narrows
+// it, so that after a round trip it is twice what was accepted.
+func (u *fullness) note(f *flight, r *reply, part int, now time.Duration) {
+	if !u.recent(now) {
+		u.window = leastFullWindow
+	}
+	if r.err != nil {
+		return
+	}
+	if r.results[part].Code != command.Full {
+		u.window = min(u.window+f.tasks, flightTasks)
+		return
+	}
+	u.until, u.window = now+fullLasts, max(u.window-f.tasks, leastFullWindow)
+
+	s := f.subs[0] // a refused flight of several is sent separately instead of landing
+	if !s.needsOnlyRoom() || (u.entered >= f.entered && u.covers(s)) {
+		return
+	}
+	u.reply, u.part, u.entered = r, part, f.entered
+	u.least, u.headroom = load{len(s.tasks), s.size}, s.headroom
+	if atMaxReady(r.results[part]) {
+		u.least.bytes = 0
+	}
+}
+
+// covers reports whether the refusal is a true answer to s.
+func (u *fullness) covers(s *submission) bool { return s.number <= u.entered && u.resembles(s) }
+
+// resembles reports whether the cluster would have refused s in place of the submission that it did refuse.
+func (u *fullness) resembles(s *submission) bool {
+	if u.reply == nil || s.headroom > u.headroom {
+		return false
+	}
+	return len(s.tasks) >= u.least.tasks && s.size >= u.least.bytes && s.needsOnlyRoom()
+}
+
+// needsOnlyRoom reports whether the answer to s depends on its size alone. A full queue still answers a
+// duplicate, reports a missing predecessor or group first, and has a separate limit on sets of labels.
+func (s *submission) needsOnlyRoom() bool {
+	for i := range s.tasks {
+		if t := &s.tasks[i]; t.Unique != "" || len(t.After) > 0 || t.Group != 0 || len(t.Needs) > 0 {
+			return false
+		}
+	}
+	return true
+}
