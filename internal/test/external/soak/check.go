@@ -23,6 +23,7 @@ var checkers = map[string]func(*History, report){
 	"views":            checkViews,
 	"mirrors":          checkMirrors,
 	"counters":         checkCounters,
+	"crowds":           checkCrowds,
 	"locks":            checkLocks,
 	"retained locks":   checkRetained,
 	"shards":           checkShards,

@@ -112,6 +112,15 @@ var checkerCases = map[string]checkerCase{
 		{"exceeds the number of additions", func(s script) { s[3].N = 4 }},
 		{"an ID is repeated", func(s script) { s[4].N = 1 }},
 	}},
+	"crowds": {script{
+		0: {Kind: event.Crowd, Sum: 5, N: 6},
+		1: {Kind: event.Crowd, N: 4, Result: event.Unknown},
+		2: {Kind: event.FinalCrowd, N: 7},
+	}, []violation{
+		{"are refused", func(s script) { s[2].Kind = event.Overloaded }},
+		{"additions are lost", func(s script) { s[2].N = 4 }},
+		{"exceeds the number of additions", func(s script) { s[1].N = 0 }},
+	}},
 	"locks": {script{
 		0: {Kind: event.Lock, Token: 1},
 		1: {Kind: event.Fenced, Token: 1, N: 1},

@@ -13,7 +13,7 @@ import (
 var (
 	inEveryProcess = []event.Kind{
 		event.Get, event.Put, event.CAS, event.Change, event.Transfer, event.Scan,
-		event.Add, event.NextID, event.Fenced, event.Retained,
+		event.Add, event.NextID, event.Fenced, event.Retained, event.Crowd,
 	}
 	inEveryHomeProcess = []event.Kind{
 		event.Ephemeral, event.Strict, event.Leased, event.Once, event.LatchOpen, event.Exit,

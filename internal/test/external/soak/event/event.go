@@ -120,6 +120,10 @@ const (
 	Deregister Kind = "deregister" // instance ID is closed
 	Lookup     Kind = "lookup"     // the healthy instances are List
 
+	Crowd      Kind = "crowd"       // of many concurrent calls, at least Sum and at most N add 1 to the crowds' counter
+	FinalCrowd Kind = "final-crowd" // that counter is N after the workload
+	Overloaded Kind = "overloaded"  // N calls of a crowd get ErrOverloaded, the first with Err
+
 	Status  Kind = "status"
 	Stored  Kind = "stored"  // Value sums up the stored data
 	Leave   Kind = "leave"   // the node's Leave

@@ -21,8 +21,8 @@ func startLocks(ctx context.Context, w *worker, home cluster) {
 	w.finals = append(w.finals, func(ctx context.Context) error {
 		return until(ctx, func() error {
 			for info, err := range w.node.Admin().Holds(ctx, "lock/") {
-				if err != nil || len(info.Holders) > 0 {
-					return cmp.Or(err, fmt.Errorf("a lock is still held: %+v", info))
+				if err != nil || info.Holding+info.Waiting > 0 {
+					return cmp.Or(err, fmt.Errorf("a lock is still held or awaited: %+v", info))
 				}
 			}
 			return nil

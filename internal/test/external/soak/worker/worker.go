@@ -48,6 +48,7 @@ func (w *worker) start(ctx context.Context) error {
 	startRegisters(ctx, w, home)
 	startCounters(ctx, w, home)
 	startLocks(ctx, w, home)
+	startCrowds(ctx, w, home)
 	if w.site == event.Far {
 		return nil
 	}
