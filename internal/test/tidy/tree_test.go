@@ -45,7 +45,7 @@ func tree(t *testing.T) ([]*source, *token.FileSet) {
 func treeWithRigs(t *testing.T) ([]*source, *token.FileSet) {
 	t.Helper()
 	files, _ := tree(t)
-	for _, dir := range []string{"matrix", "databases/sqlite", "costtest", "fleettest", "modeltest", "scale", "soak"} {
+	for _, dir := range []string{"matrix", "databases/sqlite", "costtest", "fleettest", "modeltest", "scale", "soak", "webtest"} {
 		more, err := parse("internal/test/external/" + dir)
 		require.NoError(t, err)
 		files = slices.Concat(files, more)
