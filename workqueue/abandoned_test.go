@@ -103,6 +103,34 @@ func TestARefusalAnswersNeitherSmallerNorLaterSubmits(t *testing.T) {
 	})
 }
 
+func TestFullMemoryRefusesLargeSubmitsInAFewCommitsAndTakesASmallOne(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		w.raiseToThird()
+		_, err := nodes[0].ledger().Do(t.Context(), command.OpBounds, &command.Bounds{Memory: 1 << 20})
+		require.NoError(t, err)
+		q, err := Open[[]byte](nodes[0], "q", Config{})
+		require.NoError(t, err)
+		large := make([]byte, 20<<10)
+		for err == nil {
+			_, err = q.Submit(t.Context(), large)
+		}
+
+		began := time.Now()
+		var wg sync.WaitGroup
+		for range 300 {
+			wg.Go(func() {
+				_, err := q.Submit(t.Context(), large)
+				assert.ErrorIs(t, err, ErrFull)
+			})
+		}
+		synctest.Wait()
+		_, err = q.Submit(t.Context(), nil)
+		require.NoError(t, err)
+		wg.Wait()
+		require.LessOrEqual(t, time.Since(began), 4*w.commit)
+	})
+}
+
 func TestMissingPredecessorsCostASharedCommandOneMoreCommit(t *testing.T) {
 	withAndWithoutBatches(t, func(t *testing.T, w *world, n *node) {
 		q, err := Open[load](n, "q", Config{})
