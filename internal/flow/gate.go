@@ -1,6 +1,9 @@
 package flow
 
-import "time"
+import (
+	"iter"
+	"time"
+)
 
 // gateParcels always pass, so that one is uploaded while the other is replicated.
 const gateParcels = 2
@@ -39,6 +42,17 @@ func (g *Gate[T]) LongestWait(now time.Duration) time.Duration {
 		return 0
 	}
 	return now - g.queue.oldest.since
+}
+
+// All yields the waiting calls, oldest first.
+func (g *Gate[T]) All() iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for w := g.queue.oldest; w != nil; w = w.next {
+			if !yield(w.Call) {
+				return
+			}
+		}
+	}
 }
 
 // Push adds a call that was made at the given time to the end of the queue.

@@ -2,8 +2,8 @@ package flow
 
 import "github.com/clatter-go/clatter/internal/command"
 
-// MaxSignature is at least the bytes that a [Signer] and the other fields add to a command's body and OnceKey.
-const MaxSignature = 64 + 10*MaxNamed
+// maxSignature is at least the bytes that a [Signer] and the other fields add to a command's body and OnceKey.
+const maxSignature = 64 + 10*MaxNamed
 
 // MaxNamed is the number of answers above its floor that one command acknowledges at most.
 const MaxNamed = 128
@@ -27,10 +27,21 @@ func Sign(cmd *command.Cmd, s Signer) []byte {
 	return cmd.Encode()
 }
 
-// UnsignedSize estimates the encoded size of a command.
-func UnsignedSize(cmd *command.Cmd) int {
-	const numbers = 16
-	return numbers + len(cmd.Body) + len(cmd.Once.Key) + len(cmd.Once.Digest)
+// Prepare returns the size of a command, and encodes it unless s can sign it later. s may be nil. A command
+// that is nearly as large as limit is signed at once, because only its encoding shows whether it fits.
+func Prepare(cmd *command.Cmd, s Signer, limit int) (encoded []byte, size int) {
+	const usualHead = 16
+	content := len(cmd.Body) + len(cmd.Once.Key) + len(cmd.Once.Digest)
+
+	switch {
+	case s == nil:
+		encoded = cmd.Encode()
+	case content+maxSignature > limit:
+		encoded = Sign(cmd, s)
+	default:
+		return nil, usualHead + content
+	}
+	return encoded, len(encoded)
 }
 
 // Crowded reports whether res refuses a command because its session has too many unacknowledged answers.

@@ -16,37 +16,84 @@ const (
 	lateRenewal = 400 * time.Millisecond
 )
 
-// backlog holds a link's writes and task commands back while as many are in flight as the site
-// answers in about a second. Other calls overtake them. client.mu guards it.
+// backlog holds a link's calls back while as many are in flight as the site answers in about a second,
+// or as a session has room for. It has a gate for writes and tasks, one for lock requests and one for
+// reads, which work as those of the node's own cluster do. client.mu guards it.
 type backlog struct {
-	window flow.Window
-	held   []*call // in order
-	epoch  time.Time
+	writes, locks, reads gate
+	places               flow.Places
+	answerSize           int // of recent reads
+
+	releases []*call // that wait behind held writes, in order
+	epoch    time.Time
+}
+
+type gate struct {
+	flow.Gate[*call]
+	abandoned []*call // that were written, and still take room
 }
 
 func newBacklog() backlog {
-	return backlog{window: flow.Window{Target: backlogTime, Max: backlogBytes}, epoch: time.Now()}
+	newGate := func(target time.Duration) gate { return gate{Gate: flow.NewGate[*call](target, backlogBytes)} }
+	return backlog{writes: newGate(backlogTime), locks: newGate(backlogTime), reads: newGate(0), epoch: time.Now()}
+}
+
+// gateOf returns the gate of k, or nil if it never waits for room.
+func (b *backlog) gateOf(k *call) *gate {
+	switch {
+	case k.kind != frameDo:
+		return &b.reads
+	case k.bulk():
+		return &b.writes
+	case k.op.Urgent() || flow.Releases(k.op):
+		return nil
+	}
+	return &b.locks
 }
 
 // enqueue queues k for the writer. client.mu is held.
 func (l *link) enqueue(k *call) {
-	if k.bulk() || (flow.Releases(k.op) && slices.ContainsFunc(l.backlog.held, k.follows)) {
-		l.backlog.held = append(l.backlog.held, k)
-	} else {
+	b := &l.backlog
+	switch g := b.gateOf(k); {
+	case g != nil:
+		k.held = g.Push(k, k.order(), k.made.Sub(b.epoch))
+	case flow.Releases(k.op) && b.mustWait(k):
+		b.releases = append(b.releases, k)
+	default:
 		l.queue = append(l.queue, k)
 	}
 	l.ready.Notify()
 }
 
-func (k *call) bulk() bool { return k.kind == frameDo && flow.LineOf(k.op, len(k.body)) != flow.Prompt }
+func (k *call) bulk() bool { return k.kind == frameDo && flow.LineOf(k.op, k.size) != flow.Prompt }
 
-// follows reports whether the release k must stay behind the held write w (protocol 38). A held write
-// that was given up is never sent.
+// order keeps a command that has its sequence, or tasks with an order key, from being overtaken.
+func (k *call) order() flow.Order {
+	if k.kind == frameDo && (k.body != nil || k.ordered) {
+		return flow.NeverOvertaken
+	}
+	return flow.AnyOrder
+}
+
+// mustWait reports whether the release k must stay behind a held write (protocol 38), and remembers that
+// write, so that the queue is searched again only when it has left.
+func (b *backlog) mustWait(k *call) bool {
+	if k.behind != nil && k.behind.held != nil {
+		return true
+	}
+
+	k.behind = nil
+	for w := range b.writes.All() {
+		if w.id < k.id && k.follows(w) {
+			k.behind = w
+		}
+	}
+	return k.behind != nil
+}
+
+// follows reports whether the release k must stay behind the write w, which has not been sent on this link.
 func (k *call) follows(w *call) bool {
-	switch {
-	case w.ended || !w.bulk():
-		return false
-	case w.unsure:
+	if w.unsure {
 		return true
 	}
 	ended := flow.Ends(k.session, k.holds())
@@ -59,9 +106,14 @@ func (k *call) follows(w *call) bool {
 }
 
 func (k *call) holds() []command.HoldRef {
-	if !k.decoded {
-		k.decoded, k.named = true, flow.Holds(k.body)
+	switch {
+	case k.decoded:
+	case k.body == nil:
+		k.named = flow.HoldsOf(&k.unsigned)
+	default:
+		k.named = flow.Holds(k.body)
 	}
+	k.decoded = true
 	return k.named
 }
 
@@ -71,40 +123,82 @@ func (l *link) next() (k *call) {
 		k, l.queue[0], l.queue = l.queue[0], nil, l.queue[1:]
 		return k
 	}
+
 	b := &l.backlog
-	if len(b.held) == 0 {
-		return nil
-	}
-	if k = b.held[0]; !k.ended && k.bulk() {
-		now := time.Since(b.epoch)
-		if len(k.body) > b.window.Free(now) && b.window.Parcels() > 0 {
-			return nil
+	now := time.Since(b.epoch)
+	for _, g := range [...]*gate{&b.locks, &b.reads, &b.writes} {
+		if w := g.Next(now); w != nil && b.pass(g, w.Call, now) {
+			return w.Call
 		}
-		k.parcel = b.window.Send(len(k.body), now)
 	}
-	b.held[0], b.held = nil, b.held[1:]
+
+	if i := slices.IndexFunc(b.releases, func(k *call) bool { return !b.mustWait(k) }); i >= 0 {
+		k, b.releases = b.releases[i], slices.Delete(b.releases, i, i+1)
+	}
 	return k
 }
 
-// ended frees the room of a call. The time of one that was given up says nothing. client.mu is held.
+// pass takes k out of its gate if there is room for it.
+func (b *backlog) pass(g *gate, k *call, now time.Duration) bool {
+	size := k.size
+	if k.kind != frameDo {
+		size += b.answerSize
+	}
+
+	// Only an answer frees the room of abandoned calls, so one call always passes beside them.
+	room := g.Fits(size, now) && (k.kind != frameDo || b.places.Allow(g.Parcels(), b.writes.Parcels()+b.locks.Parcels()))
+	if !room && g.Parcels() > len(g.abandoned) {
+		return false
+	}
+
+	g.Remove(k.held)
+	k.held, k.parcel, k.sent = nil, g.Send(size, now), now
+	return true
+}
+
+// ended takes a call out of the backlog. client.mu is held.
 func (l *link) ended(k *call, answered bool) {
 	if l == nil {
 		return
 	}
 	b := &l.backlog
-	switch now := time.Since(b.epoch); {
+	g, now := b.gateOf(k), time.Since(b.epoch)
+
+	switch {
+	case k.held != nil:
+		g.Remove(k.held)
+		k.held = nil
 	case k.parcel == flow.Parcel{}:
-		if !answered && !k.written && k.bulk() { // it must not keep its memory behind a call that cannot pass
-			b.held = slices.DeleteFunc(b.held, func(w *call) bool { return w == k })
-		}
+		b.releases = slices.DeleteFunc(b.releases, func(r *call) bool { return r == k })
 	case answered:
-		b.window.Done(k.parcel, now)
+		b.answered(g, k, now)
 	default:
-		b.window.Drop(k.parcel, now)
+		g.Abandon(k.parcel, k.made.Sub(b.epoch), now)
+		g.abandoned = append(g.abandoned, k)
 	}
-	if len(b.held) > 0 {
+
+	if b.writes.Waiting()+b.locks.Waiting()+b.reads.Waiting()+len(b.releases) > 0 {
 		l.ready.Notify()
 	}
+}
+
+// answered frees the room of k. A gateway does not answer a cancelled call, so k also frees the room of
+// the abandoned calls that were written before it.
+func (b *backlog) answered(g *gate, k *call, now time.Duration) {
+	g.Done(k.parcel, true, now)
+	if k.kind == frameDo {
+		b.places.Answered(&k.result)
+	} else {
+		b.answerSize += (len(k.result.Body) - b.answerSize) / 8
+	}
+
+	g.abandoned = slices.DeleteFunc(g.abandoned, func(gone *call) bool {
+		passed := gone.sent <= k.sent
+		if passed {
+			g.Drop(gone.parcel, now)
+		}
+		return passed
+	})
 }
 
 // renewer returns the client that sends the next renewal. While an earlier one is late, that is a

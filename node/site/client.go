@@ -41,6 +41,7 @@ type client struct {
 
 	mu       sync.Mutex
 	calls    map[uint64]*call
+	urgent   int    // calls that renew or give back, which do not count against maxCalls
 	bytes    int    // of calls
 	last     uint64 // id of the newest call or watch
 	routes   map[command.SessionID]func(command.Event)
@@ -52,22 +53,29 @@ type client struct {
 
 // call is a command or read on its way.
 type call struct {
-	frame
-	op      command.Op
-	asked   consensus.Staleness
-	issued  time.Time // from when its task delays count; zero if it can have none
-	done    chan struct{}
-	session command.SessionID
-	began   time.Time // of a renewal
+	frame                // its body is nil until the command is signed
+	size     int         // of the body; an estimate if it was made without a sequence
+	signer   flow.Signer // nil if the command has come with its sequence, or needs none
+	unsigned command.Cmd // until it is signed
+	made     time.Time
+	ordered  bool // see callctx.WithOrder
+	op       command.Op
+	asked    consensus.Staleness
+	issued   time.Time // from when its task delays count; zero if it can have none
+	done     chan struct{}
+	session  command.SessionID
+	began    time.Time // of a renewal
 
 	// Guarded by client.mu until done is closed.
 	written bool // to the current link
 	unsure  bool // an earlier attempt may have been applied
 	result  command.Result
 	err     error
-	ended   bool
-	parcel  flow.Parcel // its room in the link's backlog
-	decoded bool        // named is set
+	held    *flow.Waiter[*call] // its place in a gate of the link's backlog, or nil
+	behind  *call               // of a release: the last held write that it must follow
+	parcel  flow.Parcel         // its room in that gate
+	sent    time.Duration       // when it got that room, on the backlog's clock
+	decoded bool                // named is set
 	named   []command.HoldRef
 }
 
@@ -83,8 +91,9 @@ func newClient(site string, dir *directory) *client {
 }
 
 var (
-	_ wiring.Source      = (*client)(nil)
-	_ optional.Versioned = (*client)(nil)
+	_ wiring.Source       = (*client)(nil)
+	_ optional.Versioned  = (*client)(nil)
+	_ optional.LateSigner = (*client)(nil)
 )
 
 // Wiring implements [wiring.Source].
@@ -100,10 +109,19 @@ func (c *client) currentLink() *link {
 }
 
 func (c *client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
-	k := &call{frame: frame{kind: frameDo, body: cmd.Encode()}, op: cmd.Op, session: cmd.Session}
-	if len(k.body) > maxCommand {
-		return command.Result{}, invalid("a command has %d bytes, and the limit is %d", len(k.body), maxCommand)
+	return c.DoUnsigned(ctx, cmd, nil)
+}
+
+// DoUnsigned implements [optional.LateSigner]. by is nil for a command that needs no signer.
+func (c *client) DoUnsigned(ctx context.Context, cmd command.Cmd, by flow.Signer) (command.Result, error) {
+	k := &call{frame: frame{kind: frameDo}, signer: by, ordered: callctx.Ordered(ctx), op: cmd.Op, session: cmd.Session}
+	if k.body, k.size = flow.Prepare(&cmd, by, maxCommand); k.body == nil {
+		k.unsigned = cmd
 	}
+	if k.size > maxCommand {
+		return command.Result{}, invalid("a command has %d bytes, and the limit is %d", k.size, maxCommand)
+	}
+
 	if cmd.Op.Timed() {
 		k.issued = callctx.IssueTime(ctx)
 	}
@@ -211,16 +229,19 @@ func (c *client) add(ctx context.Context, k *call) error {
 	c.start()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	k.size = max(k.size, len(k.body))
 	switch {
 	case ctx.Err() != nil || c.ctx.Err() != nil:
 		return c.givenUp(ctx, k)
-	case !k.op.Urgent() && !k.unsure && (len(c.calls) >= maxCalls || c.bytes+len(k.body) > maxCallBytes):
+	case k.op.Urgent():
+		c.urgent++
+	case !k.unsure && (len(c.calls)-c.urgent >= maxCalls || c.bytes+k.size > maxCallBytes):
 		return fmt.Errorf("%w: %d calls (%d bytes) to site %s are outstanding: wait for some of them", consensus.ErrOverloaded, len(c.calls), c.bytes, c.site)
 	}
 	c.last++
-	k.id, k.done = c.last, make(chan struct{})
+	k.id, k.done, k.made = c.last, make(chan struct{}), time.Now()
 	c.calls[k.id] = k
-	c.bytes += len(k.body)
+	c.bytes += k.size
 	if l := c.link; l != nil {
 		l.enqueue(k)
 	}
@@ -248,8 +269,11 @@ func (c *client) givenUp(ctx context.Context, k *call) error {
 // finish wakes the caller of k. c.mu is held.
 func (c *client) finish(k *call, err error) {
 	delete(c.calls, k.id)
-	c.bytes -= len(k.body)
-	k.err, k.ended = err, true
+	c.bytes -= k.size
+	if k.op.Urgent() {
+		c.urgent--
+	}
+	k.err = err
 	close(k.done)
 }
 
@@ -279,8 +303,13 @@ func (c *client) unknown(k *call, cause error) *outcome.UnknownError {
 	})
 }
 
-// outgoing returns the frame to send now. A command with task delays says how long it has waited.
+// outgoing returns the frame to send now. A command is signed for its first attempt, and one with task
+// delays says how long it has waited.
 func (k *call) outgoing() frame {
+	if k.body == nil {
+		k.body, k.unsigned = flow.Sign(&k.unsigned, k.signer), command.Cmd{}
+	}
+
 	f := k.frame
 	var cmd command.Cmd
 	if !k.issued.IsZero() && time.Since(k.issued) >= 50*time.Millisecond && cmd.Decode(k.body) == nil {

@@ -159,7 +159,8 @@ func (c *client) down(l *link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.calls {
-		k.unsure, k.written, k.parcel = k.unsure || k.written, false, flow.Parcel{}
+		k.unsure, k.written = k.unsure || k.written, false
+		k.held, k.behind, k.parcel = nil, nil, flow.Parcel{}
 	}
 	c.link = nil
 	close(l.down)

@@ -180,19 +180,11 @@ func (c *Client) newCall(ctx context.Context, cmd *command.Cmd) (*call, error) {
 	}
 
 	k := &call{
-		signer: callctx.Signer(ctx), size: flow.UnsignedSize(cmd), issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session,
+		signer: callctx.Signer(ctx), issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session,
 		urgent: cmd.Op.Urgent(), done: make(chan struct{}),
 	}
-	switch {
-	case k.signer == nil:
-		k.cmd = cmd.Encode()
-	case k.size+flow.MaxSignature > protocol.MaxCommand: // only the encoding shows whether it fits
-		k.cmd = flow.Sign(cmd, k.signer)
-	default:
+	if k.cmd, k.size = flow.Prepare(cmd, k.signer, protocol.MaxCommand); k.cmd == nil {
 		k.unsigned = *cmd
-	}
-	if k.cmd != nil {
-		k.size = len(k.cmd)
 	}
 	if k.size > protocol.MaxCommand {
 		return nil, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, k.size, protocol.MaxCommand)
