@@ -46,7 +46,7 @@ type Client struct {
 	feeds    feeds
 	watching atomic.Int64 // watches under way
 	source   source
-	glances  atomic.Uint32 // which voter a stale read asks first
+	glances  staleRoute // which voter a stale read asks first
 
 	mu     sync.Mutex // guards what follows
 	calls  map[uint64]*call

@@ -7,7 +7,7 @@ import (
 
 // source is the voter that a node reads from when it cannot use a replica of its own. Watches and
 // copies share it, so that only the first of them waits for a voter that is down. Stale reads choose
-// separately, because they also leave a healthy voter whenever their caller gives up.
+// separately, because they also leave a healthy voter that is too slow for their callers.
 type source struct {
 	mu   sync.Mutex
 	name string

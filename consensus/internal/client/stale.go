@@ -100,11 +100,12 @@ func (c *Client) askAround(ctx context.Context, req []byte, local protocol.Stale
 				}
 				return local, errHasReplica
 			}
-			at := c.glances.Load()
+			at, sent := c.glances.current(), time.Now()
 			if p.try(ctx, names[at%uint32(len(names))]) {
+				c.glances.succeeded(at, sent)
 				break
 			}
-			c.glances.CompareAndSwap(at, at+1) // whoever answers is asked first the next time
+			c.glances.failed(ctx, at, sent)
 			if ctx.Err() != nil {
 				break // a full round would end at the silent voter again
 			}
