@@ -191,6 +191,7 @@ func (k *Keeper) start(ctx context.Context, t terms, def bool) (*Session, error)
 		}
 		s, err := k.request(ctx, t)
 		if err != nil {
+			k.closeUnclaimed(t, err)
 			return nil, k.unopened(ctx, err)
 		}
 		fresh, err := k.affirm(ctx, s)
@@ -202,6 +203,21 @@ func (k *Keeper) start(ctx context.Context, t terms, def bool) (*Session, error)
 			return s, k.admit(s, def)
 		}
 	}
+}
+
+// closeUnclaimed closes the session that an opening with an unknown outcome may have made. Its TTL
+// may be hours, and it would count against the limit on sessions until then.
+func (k *Keeper) closeUnclaimed(t terms, opening error) {
+	if !errors.Is(opening, consensus.ErrUnknown) {
+		return
+	}
+	k.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, min(t.ttl, maxRenewalWait))
+		defer cancel()
+		if res, err := consensus.Retry[command.Result](ctx, opening); err == nil && res.Code == command.OK {
+			_ = newSession(k, command.SessionID(res.N), 0, t, k.now()).Discard(ctx) // after an error it expires
+		}
+	})
 }
 
 // over returns why nothing can be opened any more.
@@ -248,9 +264,9 @@ func (k *Keeper) request(ctx context.Context, t terms) (*Session, error) {
 	// Before the command leaves: a lease that is counted from the answer would outlast the
 	// one that the cluster counts.
 	sent := k.now()
-	res, err := k.doSigned(ctx, command.Cmd{Op: command.OpOpenSession, Headroom: callctx.Headroom(ctx), Body: command.Encode(&command.OpenSession{
+	res, err := k.Do(ctx, command.Cmd{Op: command.OpOpenSession, Headroom: callctx.Headroom(ctx), Body: command.Encode(&command.OpenSession{
 		TTL: uint64(t.ttl), Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Seal: first,
-	})}, opener{k, t})
+	})})
 	switch {
 	case err != nil:
 		return nil, err

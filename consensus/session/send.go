@@ -51,23 +51,6 @@ func (o *outgoing) Answered(res command.Result) {
 	o.session.record(func(b *books) { b.answered(&o.signature, &res) })
 }
 
-// opener is the [flow.Signer] of a command that opens a session, which needs no sequence.
-type opener struct {
-	keeper *Keeper
-	terms  terms
-}
-
-// Sign implements [flow.Signer].
-func (opener) Sign() (seq, floor uint64, done []uint64) { return 0, 0, nil }
-
-// Answered closes a session whose caller has left. Its TTL may be hours, and it would count against the
-// limit on sessions until then.
-func (o opener) Answered(res command.Result) {
-	if res.Code == command.OK {
-		newSession(o.keeper, command.SessionID(res.N), 0, o.terms, o.keeper.now()).closeInBackground()
-	}
-}
-
 // Acquire is Do for a request for a lock. Unless seq is 0, because the request was never sent, it has
 // begun a wait that ends with Hold or GiveUp.
 //
@@ -108,22 +91,13 @@ func (s *Session) send(ctx context.Context, cmd command.Cmd, o *outgoing, due bo
 	cmd.Session, cmd.Headroom = s.id, callctx.Headroom(ctx)
 	var res command.Result
 	var err error
-	if o.seq == 0 {
-		res, err = s.keeper.doSigned(ctx, cmd, o)
+	if late, ok := s.keeper.Cluster.(optional.LateSigner); ok && o.seq == 0 {
+		res, err = late.DoUnsigned(ctx, cmd, o)
 	} else {
 		cmd.Seq, cmd.Floor, cmd.Done = o.Sign()
 		res, err = s.keeper.Do(ctx, cmd)
 	}
 	return s.conclude(ctx, cmd.Op, o, res, err)
-}
-
-// doSigned sends a command, and has it signed as late as the cluster can.
-func (k *Keeper) doSigned(ctx context.Context, cmd command.Cmd, by flow.Signer) (command.Result, error) {
-	if late, ok := k.Cluster.(optional.LateSigner); ok {
-		return late.DoUnsigned(ctx, cmd, by)
-	}
-	cmd.Seq, cmd.Floor, cmd.Done = by.Sign()
-	return k.Do(ctx, cmd)
 }
 
 // conclude records the outcome of a command.

@@ -21,6 +21,9 @@ func unknown(cause error, ask func(context.Context) (any, error)) *UnknownError 
 // ask returns what the call would have returned. It is for those who build primitives.
 func NewUnknownError(cause error, ask func(ctx context.Context) (any, error)) *UnknownError {
 	return unknown(cause, func(ctx context.Context) (any, error) {
+		if ask == nil {
+			return nil, OutcomeLost(cause)
+		}
 		v, err := ask(ctx)
 		// That nothing happened is true of this question alone: what it asks for may have happened before.
 		switch {

@@ -428,7 +428,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 			if k.unsure && !k.query && command.OutcomeLost(k.op, &r.Result) {
 				k.err = c.unknown(k, lost)
 			}
-			if k.signer != nil && !k.unsure && !k.op.Sessionless() {
+			if k.signer != nil && !k.unsure {
 				k.result = flow.FirstAnswer(k.result)
 			}
 			c.answered(l, k, now)
