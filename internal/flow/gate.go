@@ -1,12 +1,18 @@
 package flow
 
 import (
+	"cmp"
 	"iter"
 	"time"
 )
 
-// gateParcels always pass, so that one is uploaded while the other is replicated.
-const gateParcels = 2
+const (
+	// gateParcels always pass, so that one is uploaded while the other is replicated.
+	gateParcels = 2
+	// cutWindow is the smallest size of a shortened window. With MinWindow, those of a few nodes together
+	// would exceed the target.
+	cutWindow = 4 << 10
+)
 
 // Gate is a [Window] with a queue of the calls that wait for it. Calls pass in the order of their
 // arrival for as long as their callers wait for the answers.
@@ -17,7 +23,7 @@ const gateParcels = 2
 //
 //   - It skips the calls that are about to reach the age at which others were abandoned. They stay in
 //     the queue, and go first once they are older than that, so a patient caller does not starve.
-//   - If most calls in flight are abandoned, it shortens the window to a quarter of that age.
+//   - If most answers come too late, it shortens the window to a quarter of the usual such age.
 //
 // Times are readings of one monotonic clock. A Gate is not safe for concurrent use.
 type Gate[T any] struct {
@@ -28,9 +34,9 @@ type Gate[T any] struct {
 }
 
 // NewGate returns a gate whose window has the given Target and Max. With a target of 0, it lets
-// everything pass unless most calls in flight have recently been abandoned.
+// everything pass until answers become slow.
 func NewGate[T any](target time.Duration, maxBytes int) Gate[T] {
-	return Gate[T]{target: target, window: Window{Target: max(target, time.Second), Max: maxBytes}}
+	return Gate[T]{target: target, window: Window{Max: maxBytes}}
 }
 
 // Waiting returns the number of calls in the queue.
@@ -68,7 +74,7 @@ func (g *Gate[T]) Remove(w *Waiter[T]) { g.queue.remove(w) }
 // Next returns the waiter whose turn it is without removing it, or nil if the queue is empty.
 func (g *Gate[T]) Next(now time.Duration) *Waiter[T] {
 	oldest, limit := g.queue.oldest, g.patience.limit(now)
-	if oldest == nil || oldest.order != AnyOrder || now-oldest.since >= limit {
+	if oldest == nil || oldest.order != AnyOrder || now-oldest.since >= limit || g.patience.probeDue(now) {
 		return oldest
 	}
 
@@ -84,42 +90,56 @@ func (g *Gate[T]) Parcels() int { return g.window.Parcels() }
 
 // Fits reports whether the window has room for so many bytes.
 func (g *Gate[T]) Fits(bytes int, now time.Duration) bool {
-	return !g.aim(now) || g.window.Parcels() < gateParcels || bytes <= g.window.Free(now)
+	if !g.aim(now) || g.window.Parcels() < gateParcels || bytes <= g.window.Free(now) {
+		return true
+	}
+	g.patience.fullAt = now
+	return false
 }
 
-// aim sets the target of the window, and reports whether there is one.
+// aim sets the target of the window, and reports whether the window applies.
 func (g *Gate[T]) aim(now time.Duration) bool {
-	target, cut := g.patience.target(now)
-	if !cut || (g.target != 0 && target > g.target) {
-		target = g.target
-	}
-	if target == 0 {
-		return false
-	}
+	w := &g.window
+	w.Target, w.Min = cmp.Or(g.target, time.Second), MinWindow
 
-	// The smallest window shrinks too, or those of many nodes together would exceed the target.
-	g.window.Target = target
-	g.window.Min = int(MinWindow * min(target.Seconds(), 1))
-	return true
+	// No cut goes below the time of an unhindered call, because it would only cost throughput.
+	target, cut := g.patience.target(now)
+	if target = max(target, w.fastest); cut && (g.target == 0 || target < g.target) {
+		w.Target, w.Min = target, cutWindow
+	}
+	return g.target != 0 || cut || g.patience.took > w.allowed()/4
 }
 
 // Send counts a positive number of bytes as in flight, until Done or Drop is called with the result.
-func (g *Gate[T]) Send(bytes int, now time.Duration) Parcel { return g.window.Send(bytes, now) }
+func (g *Gate[T]) Send(bytes int, now time.Duration) Parcel {
+	if g.patience.probeDue(now) {
+		g.patience.probedAt = now
+	}
+
+	p := g.window.Send(bytes, now)
+	p.smallest = g.window.Min == cutWindow && (p.flight <= cutWindow || g.window.Parcels() <= gateParcels)
+	return p
+}
 
 // Abandon records that the caller of a call in flight has given up. since is when the call was made.
-// The parcel stays in flight, because the call still uses capacity.
-func (g *Gate[T]) Abandon(p Parcel, since, now time.Duration) {
+// Its parcel stays in flight, because the call still uses capacity.
+func (g *Gate[T]) Abandon(since, now time.Duration) {
 	// A caller who leaves within about the time of an unhindered call says nothing about the load.
-	prompt := max(2*g.window.fastest, leastCut)
-	if now-since > prompt {
-		g.patience.abandoned(now-since, now-p.sent > prompt, now)
+	if age := now - since; age > max(2*g.window.fastest, leastCut) {
+		g.patience.abandoned(age, now)
 	}
 }
 
 // Done removes a parcel that was answered. wanted says that a caller was still waiting for it.
 func (g *Gate[T]) Done(p Parcel, wanted bool, now time.Duration) {
-	g.patience.answered(now-p.sent, wanted)
 	g.aim(now)
+	took, allowed := now-p.sent, g.window.allowed()
+	g.patience.answered(took, wanted, took > allowed/2, now)
+
+	// If even the smallest window takes far too long, the path itself has become slower.
+	if p.smallest && took > allowed*3/2 {
+		g.window.fastest = took
+	}
 	g.window.Done(p, now)
 }
 

@@ -39,7 +39,7 @@ func serve(perSecond int, patience func(i int) time.Duration) (useful float64, l
 			if v.gone = true; v.waiter != nil {
 				g.Remove(v.waiter)
 			} else if v.ends >= now {
-				g.Abandon(v.parcel, v.since, now)
+				g.Abandon(v.since, now)
 			}
 		}
 
@@ -88,7 +88,7 @@ func TestPatientCallersDoNotStarveUnderOverload(t *testing.T) {
 func overloaded() (g Gate[string], now time.Duration) {
 	g, now = NewGate[string](time.Second, 1<<20), 10*time.Second
 	g.Done(g.Send(1, now-100*time.Millisecond), true, now)
-	g.Abandon(g.Send(1, now), now-time.Second, now)
+	g.Abandon(now-time.Second, now)
 	return g, now
 }
 
@@ -126,18 +126,64 @@ func TestWhichWaiterGoesNext(t *testing.T) {
 	require.Equal(t, []string{"patient", "late", "third", "fresh"}, drain(&g, now), "without recent evidence")
 }
 
-func TestCallersWhoLeaveAtOnceChangeNothing(t *testing.T) {
+// waste lets a hundred calls be abandoned at the given age, and answered after took.
+func waste(g *Gate[string], age, took, now time.Duration) {
+	for range 100 {
+		p := g.Send(1000, now-took)
+		g.Abandon(now-age, now)
+		g.Done(p, false, now)
+	}
+}
+
+// room returns how many bytes fit into an empty window.
+func room(g *Gate[string], now time.Duration) (bytes int) {
+	const each = 1 << 10
+	for ; bytes < 1<<20 && g.Fits(each, now); bytes += each {
+		defer g.Drop(g.Send(each, now), now)
+	}
+	return bytes
+}
+
+func TestOnlyOverloadShortensAWindow(t *testing.T) {
+	const ms = time.Millisecond
+	g, now := NewGate[string](time.Second, 1<<20), time.Minute
+	g.Done(g.Send(1, now-4*ms), true, now)
+
+	waste(&g, 100*ms, 160*ms, now)
+	require.Equal(t, MinWindow, room(&g, now), "the answers are late, but not because of the window")
+
+	waste(&g, 100*ms, 900*ms, now)
+	require.Equal(t, cutWindow, room(&g, now))
+
+	now += patienceLasts + ms
+	require.Equal(t, MinWindow, room(&g, now), "the overload has ended")
+}
+
+func TestAShortenedWindowGrowsAgainOnAPathThatHasBecomeSlow(t *testing.T) {
+	const ms = time.Millisecond
+	g, now := NewGate[string](time.Second, 1<<20), time.Minute
+	g.Done(g.Send(1, now-4*ms), true, now)
+	waste(&g, 100*ms, 900*ms, now)
+
+	for range 8 {
+		var parcels []Parcel
+		for g.Fits(1000, now) {
+			parcels = append(parcels, g.Send(1000, now))
+		}
+		now += 200 * ms
+		for _, p := range parcels {
+			g.Done(p, true, now)
+		}
+	}
+	require.Greater(t, room(&g, now), MinWindow)
+}
+
+func TestAGateWithoutATargetIsOpenUntilAnswersAreSlow(t *testing.T) {
 	const trip = 160 * time.Millisecond
 	g, now := NewGate[string](0, 1<<20), time.Minute
 	g.Done(g.Send(1, now-trip), true, now)
-	for range 100 {
-		g.Abandon(g.Send(1<<20, now-trip), now-trip, now)
-	}
-	require.True(t, g.Fits(1<<20, now))
+	require.Equal(t, 1<<20, room(&g, now))
 
-	for range 100 {
-		g.Abandon(g.Send(1<<20, now-10*trip), now-10*trip, now)
-	}
-	require.False(t, g.Fits(1<<20, now), "these have waited for much longer than a round trip")
-	require.True(t, g.Fits(1<<20, now+cutLasts+1))
+	g.Done(g.Send(1, now-5*trip), true, now)
+	require.Equal(t, MinWindow, room(&g, now))
 }

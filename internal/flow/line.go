@@ -14,7 +14,7 @@ type Line uint8
 
 // The lines, in the order in which their commands stand in a log entry.
 const (
-	Prompt Line = iota // sessions and locks, which are never held back
+	Prompt Line = iota // sessions and locks, which never wait behind the other lines
 	Writes             // keys, counters, limiters and everything else that is in neither other line
 	Bulk               // tasks
 	Lines              // the number of lines

@@ -4,8 +4,11 @@ import "time"
 
 const (
 	// patienceLasts is how long an abandoned call counts as evidence. After that a gate returns to the
-	// order of arrival. If it is still overloaded, the next call that it sends renews the evidence.
+	// order of arrival.
 	patienceLasts = 2 * time.Second
+	// probeEvery is how often a gate sends its oldest call all the same. If it is still overloaded, that
+	// call is abandoned, which renews the evidence at the price of one answer.
+	probeEvery = patienceLasts / 3
 
 	// leastCut is the shortest target. A smaller window would save no time that a caller notices.
 	leastCut = 50 * time.Millisecond
@@ -22,34 +25,41 @@ const (
 type patience struct {
 	longest   time.Duration // the greatest age at which a call was recently abandoned
 	longestAt time.Duration
+	probedAt  time.Duration
+	usual     time.Duration // the mean of those ages
 	took      time.Duration // of recent answers; it rises at once and falls slowly
-	wasted    float64       // the share of recent calls that were abandoned after a long time in flight
+	wasted    float64       // the share of recent answers for which nobody waited
 
-	cut   time.Duration // the target that was chosen when most calls were wasted; 0 if they never were
-	cutAt time.Duration
+	cut    time.Duration // the target that was chosen when most answers were wasted; 0 if they never were
+	cutAt  time.Duration
+	fullAt time.Duration // when the window last had no room for a call
 }
 
-// answered records the time of an answer, and whether its caller was still waiting.
-func (p *patience) answered(took time.Duration, wanted bool) {
+// abandoned records a call that was given up at the given age.
+func (p *patience) abandoned(age, now time.Duration) {
+	if p.limit(now) == 0 {
+		p.usual = age
+	}
+	p.usual += (age - p.usual) / recent
+
+	// The ages of callers with one timeout vary a little.
+	if limit := p.limit(now); age >= limit-limit/16 {
+		p.longest, p.longestAt = age, now
+	}
+}
+
+// answered records the time of an answer, and whether its caller was still waiting. full says that the
+// call has spent so long in the window that a smaller one would have made a difference.
+func (p *patience) answered(took time.Duration, wanted, full bool, now time.Duration) {
 	p.took = max(took, p.took-(p.took-took)/recent)
 	if wanted {
 		p.wasted -= p.wasted / recent
-	}
-}
-
-// abandoned records a call that was given up at the given age. slow says that it had been in flight
-// for so long that a smaller window might have saved it.
-func (p *patience) abandoned(age time.Duration, slow bool, now time.Duration) {
-	if age >= p.limit(now) {
-		p.longest, p.longestAt = age, now
-	}
-	if !slow {
 		return
 	}
 
 	p.wasted += (1 - p.wasted) / recent
-	if p.wasted > 0.5 {
-		p.cut, p.cutAt = max(age/4, leastCut), now
+	if full && p.wasted > 0.5 && p.limit(now) > 0 {
+		p.cut, p.cutAt = max(p.usual/4, leastCut), now
 	}
 }
 
@@ -61,18 +71,27 @@ func (p *patience) limit(now time.Duration) time.Duration {
 	return p.longest
 }
 
-// safeAge returns the age up to which a call is likely to be answered before its caller leaves. Twice
-// the recent time in flight allows for its variation. If calls are wasted all the same, some callers are
-// less patient than the limit says, and the age falls until only the newest call is sent.
+func (p *patience) probeDue(now time.Duration) bool {
+	return now-max(p.longestAt, p.probedAt) > probeEvery
+}
+
+// safeAge returns the age up to which a call is likely to be answered before its caller leaves. If calls
+// are wasted all the same, some callers are less patient than the limit says, and the age falls until only
+// the newest call is sent.
 func (p *patience) safeAge() time.Duration {
-	return time.Duration(float64(max(p.longest-2*p.took, 0)) * max(1-2*p.wasted, 0))
+	margin := p.took + p.took/2
+	return time.Duration(float64(max(p.longest-margin, 0)) * max(1-2*p.wasted, 0))
 }
 
 // target returns how long a full window may take for these callers, and false if they set no limit. It
 // grows again after a cut, because callers who are served in time do not show how long they would wait.
+// The cut ends when the window has had room for a while.
 func (p *patience) target(now time.Duration) (time.Duration, bool) {
 	since := now - p.cutAt
-	if p.cut == 0 || since > cutLasts {
+	if since > cutLasts || now-max(p.cutAt, p.fullAt) > patienceLasts {
+		p.cut = 0
+	}
+	if p.cut == 0 {
 		return 0, false
 	}
 	return time.Duration(float64(p.cut) * (1 + float64(since)/float64(cutRecovery))), true

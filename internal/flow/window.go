@@ -37,6 +37,8 @@ type Parcel struct {
 	bytes  int
 	flight int // bytes in flight when it was sent, its own included
 	sent   time.Duration
+
+	smallest bool // a Gate has sent it in the smallest window that it can have
 }
 
 // Parcels returns the number of parcels in flight.
@@ -66,7 +68,7 @@ func (w *Window) Done(p Parcel, now time.Duration) {
 	if w.fastest == 0 || took < w.fastest {
 		w.fastest = took
 	}
-	allowed := w.Target + 2*min(w.fastest, w.Target)
+	allowed := w.allowed()
 	fits := int(float64(p.flight) * min(float64(allowed)/float64(took), 2))
 	if took > allowed {
 		w.size = min(w.size, fits)
@@ -74,6 +76,9 @@ func (w *Window) Done(p Parcel, now time.Duration) {
 		w.size = min(max(w.size, fits), w.Max)
 	}
 }
+
+// allowed returns the time that a full window may take.
+func (w *Window) allowed() time.Duration { return w.Target + 2*min(w.fastest, w.Target) }
 
 // Drop removes a parcel whose time says nothing about the throughput.
 func (w *Window) Drop(p Parcel, now time.Duration) {

@@ -38,6 +38,9 @@ func newBacklog() backlog {
 	return backlog{writes: newGate(backlogTime), locks: newGate(backlogTime), reads: newGate(0), epoch: time.Now()}
 }
 
+// gates returns the gates in the order in which their calls are written.
+func (b *backlog) gates() [3]*gate { return [...]*gate{&b.locks, &b.reads, &b.writes} }
+
 // gateOf returns the gate of k, or nil if it never waits for room.
 func (b *backlog) gateOf(k *call) *gate {
 	switch {
@@ -126,7 +129,7 @@ func (l *link) next() (k *call) {
 
 	b := &l.backlog
 	now := time.Since(b.epoch)
-	for _, g := range [...]*gate{&b.locks, &b.reads, &b.writes} {
+	for _, g := range b.gates() {
 		if w := g.Next(now); w != nil && b.pass(g, w.Call, now) {
 			return w.Call
 		}
@@ -171,9 +174,9 @@ func (l *link) ended(k *call, answered bool) {
 	case k.parcel == flow.Parcel{}:
 		b.releases = slices.DeleteFunc(b.releases, func(r *call) bool { return r == k })
 	case answered:
-		b.answered(g, k, now)
+		b.answered(g, k, &k.result, true)
 	default:
-		g.Abandon(k.parcel, k.made.Sub(b.epoch), now)
+		g.Abandon(k.made.Sub(b.epoch), now)
 		g.abandoned = append(g.abandoned, k)
 	}
 
@@ -182,20 +185,35 @@ func (l *link) ended(k *call, answered bool) {
 	}
 }
 
-// answered frees the room of k. A gateway does not answer a cancelled call, so k also frees the room of
-// the abandoned calls that were written before it.
-func (b *backlog) answered(g *gate, k *call, now time.Duration) {
-	g.Done(k.parcel, true, now)
+// answeredLate takes an answer that the gateway had sent before it knew that the caller had left.
+// client.mu is held.
+func (l *link) answeredLate(id uint64, res *command.Result) {
+	b := &l.backlog
+	for _, g := range b.gates() {
+		if i := slices.IndexFunc(g.abandoned, func(k *call) bool { return k.id == id }); i >= 0 {
+			k := g.abandoned[i]
+			g.abandoned = slices.Delete(g.abandoned, i, i+1)
+			b.answered(g, k, res, false)
+			l.ready.Notify()
+		}
+	}
+}
+
+// answered frees the room of k. A gateway does not answer a call that is cancelled in time, so k also
+// frees the room of the abandoned calls that were written before it.
+func (b *backlog) answered(g *gate, k *call, res *command.Result, wanted bool) {
+	now := time.Since(b.epoch)
+	g.Done(k.parcel, wanted, now)
 	if k.kind == frameDo {
-		b.places.Answered(&k.result)
+		b.places.Answered(res)
 	} else {
-		b.answerSize += (len(k.result.Body) - b.answerSize) / 8
+		b.answerSize += (len(res.Body) - b.answerSize) / 8
 	}
 
 	g.abandoned = slices.DeleteFunc(g.abandoned, func(gone *call) bool {
 		passed := gone.sent <= k.sent
 		if passed {
-			g.Drop(gone.parcel, now)
+			g.Done(gone.parcel, false, now)
 		}
 		return passed
 	})

@@ -1,9 +1,11 @@
 package site_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,5 +45,62 @@ func TestALockInAnotherSiteOutlastsBulkDataInBothDirections(t *testing.T) {
 		}
 		wg.Wait()
 		require.NoError(t, context.Cause(kept.Context()))
+	})
+}
+
+func TestOverloadOfTheLinkToASiteCostsOnlyTheExcess(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	const size, rate = 4000, 250_000
+	value := make([]byte, size)
+
+	for name, call := range map[string]func(context.Context, *kv.KV) error{
+		"writes": func(ctx context.Context, store *kv.KV) error { return errOf(store.Put(ctx, "k", value)) },
+		"reads":  func(ctx context.Context, store *kv.KV) error { return errOf(store.Get(ctx, "k")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, f *sitetest.Federation) {
+				fra, nyc, remote := pair(f, site.Export{Write: []string{site.All}})
+				must(remote.KV("").Put(t.Context(), "k", value))(t)
+				f.SetLink(fra.Cluster, nyc.Cluster, memnet.Rule{Delay: 20 * time.Millisecond, Rate: rate})
+				f.SetLink(nyc.Cluster, fra.Cluster, memnet.Rule{Delay: 20 * time.Millisecond, Rate: rate})
+
+				const measured = 10 * time.Second
+				var wg sync.WaitGroup
+				var good atomic.Int64
+				for from := time.Now().Add(4 * time.Second); time.Since(from) < measured; time.Sleep(time.Second * size / rate / 3) {
+					wg.Go(func() {
+						if call(within(t, time.Second), remote.KV("")) == nil && time.Since(from) > 0 && time.Since(from) < measured {
+							good.Add(1)
+						}
+					})
+				}
+				wg.Wait()
+
+				share := float64(good.Load()) * size / rate / measured.Seconds()
+				t.Logf("at 3 times the capacity, %.2f of it succeeds in time", share)
+				require.Greater(t, share, 0.6)
+			})
+		})
+	}
+}
+
+func TestMoreCallsThanASessionHasRoomForGoToASite(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, remote := pair(f, site.Export{Write: []string{site.All}})
+		f.SetLink(fra.Cluster, nyc.Cluster, memnet.Rule{Delay: 40 * time.Millisecond})
+
+		const calls = 9000 // which is also more than a gateway takes at once
+		errs := make([]error, calls)
+		var wg sync.WaitGroup
+		for i := range errs {
+			wg.Go(func() { errs[i] = errOf(remote.Counter("n").Add(t.Context(), 1)) })
+		}
+		wg.Wait()
+
+		require.NoError(t, cmp.Or(errs...))
+		require.EqualValues(t, calls, must(remote.Counter("n").Add(t.Context(), 0))(t))
 	})
 }

@@ -28,7 +28,7 @@ func (c *Client) abandon(k *call) {
 	case k.inFlight():
 		c.abandoned[k.id] = k
 		if k.stage.Load() == left {
-			c.gateOf(k).Abandon(k.parcel, k.since, now)
+			c.gateOf(k).Abandon(k.since, now)
 		}
 	case k.signer != nil && k.link != nil && k.stage.Load() == left: // a release, which takes no room
 		c.abandoned[k.id] = k

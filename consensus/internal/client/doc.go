@@ -7,13 +7,20 @@
 // voter after about two election timeouts. A silent link is kept until that other way has answered.
 //
 //	a command   client.go; link.go over a stream, local.go in process, relay.go through a voter
+//	waiting     gate.go; abandon.go for a caller that leaves
 //	a read      client.go, stale.go, copy.go
 //	a watch     watch.go, feed.go
 //	an event    route.go
 //
+// # Waiting
+//
+// A call waits in the gate of its line until the link has room for it. A session's command gets its
+// sequence number only then, so the order of the waiting ones is free, and one that is abandoned there
+// leaves nothing behind. Renewals, releases and cancels never wait for room.
+//
 // # Overtaking
 //
-// Commands wait in the three lines of package flow, and only writes and tasks are held back (protocol
+// Commands wait in the three lines of package flow, so that locks do not wait behind data (protocol
 // 38). Nothing overtakes in the log, so the leader admits only what is applied in about one election
 // timeout. When a call has been unanswered for 100 to 200 ms, the client opens a second stream for
 // sessions and locks, and sends their pending commands there again, which L4 makes harmless. The leader

@@ -42,7 +42,7 @@ const (
 
 	// frameBytes is the size at which a frame takes no further call. The leader proposes only whole
 	// frames, so on a narrow link a large one would keep it from replicating during the upload.
-	frameBytes = 16 << 10
+	frameBytes = 4 << 10
 )
 
 // run keeps a link to the leader until ctx ends. Calls are made without it and wait for the next

@@ -88,7 +88,7 @@ func (s *Slot) release(o Outcome) {
 	now := time.Since(s.epoch)
 	if o == Abandoned {
 		if time.Since(s.abandoned) <= overloadGap {
-			s.gate.Abandon(s.use, s.since, now)
+			s.gate.Abandon(s.since, now)
 		}
 		s.abandoned = time.Now()
 	}

@@ -1,0 +1,140 @@
+package nodetest_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/transport/memnet"
+)
+
+// These tests run in fake time, in which only the links limit the rate.
+
+// slim is a link of 2 Mbit/s. A faster one would only make the tests more expensive.
+var slim = memnet.Rule{Delay: time.Millisecond, Rate: 250_000}
+
+func TestOverloadCostsOnlyTheExcess(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	const size = 2000
+	capacity := float64(slim.Rate) / size
+
+	write := func(_ *testing.T, c *webCluster) webCall { return putBytes(c.follower, size) }
+	writeEverywhere := func(_ *testing.T, c *webCluster) webCall {
+		return inTurn(putBytes(c.Node(0), size), putBytes(c.Node(1), size), putBytes(c.Node(2), size), putBytes(c.client, size))
+	}
+	read := func(t *testing.T, c *webCluster) webCall {
+		require.NoError(t, putBytes(c.client, size)(t.Context(), 0))
+		return func(ctx context.Context, _ int) error { return errorOf(c.client.KV("").Get(ctx, "0")) }
+	}
+
+	for name, row := range map[string]struct {
+		times   float64 // the capacity
+		prepare func(*testing.T, *webCluster) webCall
+	}{
+		"slightly too many writes": {1.5, write},
+		"far too many writes":      {5, write},
+		"writes of all nodes":      {3, writeEverywhere},
+		"reads":                    {5, read},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newWebCluster(t, nearby)
+				call := disconnecting(time.Second, row.prepare(t, c))
+				c.SetLinks(slim)
+
+				share := goodput(t.Context(), row.times*capacity, call) / capacity
+				t.Logf("at %v times the capacity, %.2f of it succeeds in time", row.times, share)
+				require.Greater(t, share, 0.6)
+			})
+		})
+	}
+}
+
+func TestOverloadStarvesNobodyAndKeepsReleasesBehindTheirWrites(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newWebCluster(t, slim)
+		n := c.follower
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		flood.Go(func() { goodput(t.Context(), 600, disconnecting(time.Second, putBytes(n, 2000))) })
+		time.Sleep(4 * time.Second)
+
+		began := time.Now()
+		require.NoError(t, putBytes(n, 2000)(t.Context(), 0))
+		require.Less(t, time.Since(began), 2500*time.Millisecond, "a caller without a deadline")
+
+		hold, err := n.Mutex("m").Lock(t.Context())
+		require.NoError(t, err)
+		guarded := kv.Guard(hold)
+		flood.Go(func() { assert.NoError(t, errorOf(n.KV("").Put(t.Context(), "guarded", nil, guarded))) })
+		time.Sleep(time.Millisecond)
+		require.NoError(t, hold.Unlock(t.Context()))
+	})
+}
+
+// Abandoned calls make a gate shorten its window. That must not cost the rate of the other callers where
+// answers are slow for another reason.
+func TestAbandonedCallsDoNotSlowDownOthersOnASlowPath(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	for name, slowDown := range map[string]func(*webCluster){
+		"distant leader": func(c *webCluster) { c.SetLinks(memnet.Rule{Delay: 40 * time.Millisecond}) },
+		"slow disks": func(c *webCluster) {
+			for i := range 3 {
+				slowSyncs(c.Disk(i), 60*time.Millisecond)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newWebCluster(t, nearby)
+				slowDown(c)
+				put := putBytes(c.follower, 1000)
+				alone := patientRate(t, 200, put)
+
+				var others sync.WaitGroup
+				others.Go(func() {
+					arrivals(t.Context(), 3000, 500, func(ctx context.Context, i int) {
+						_ = disconnecting(time.Duration(i%160)*time.Millisecond, put)(ctx, i)
+					})
+				})
+				beside := patientRate(t, 200, put)
+				others.Wait()
+
+				t.Logf("%.0f writes a second alone, and %.0f beside abandoned ones", alone, beside)
+				require.Greater(t, beside, 0.85*alone)
+			})
+		})
+	}
+}
+
+func TestCallersNearTheirDeadlineRecoverFromAStall(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newWebCluster(t, slim)
+		put, began := disconnecting(time.Second, putBytes(c.follower, 2000)), time.Now()
+		time.AfterFunc(time.Second, func() { c.stall(2 * time.Second) })
+
+		// These callers fill the link, and each waits for about 0.6 s.
+		allAtOnce(t, 64, func(ctx context.Context, i int) error {
+			for time.Since(began) < 14*time.Second {
+				recovered := time.Since(began) > 8*time.Second
+				if err := put(ctx, i); err != nil && recovered {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
