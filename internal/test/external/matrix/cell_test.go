@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -90,6 +91,7 @@ func (c *cell) launch(h *host, start program) {
 	h.processes = append(h.processes, p)
 	// The nodes act at different times, so that the scheduler does not decide which is first.
 	offset := time.Duration(1+slices.Index(c.apps(), h)) * 130 * time.Millisecond
+	p.random = rand.New(rand.NewPCG(*webSeed, uint64(offset)+uint64(len(h.processes))))
 	h.steps.Go(func() { p.run(p.boot.stepping, start, offset) })
 }
 

@@ -1,6 +1,8 @@
 package matrix
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,9 @@ import (
 func (c *call) excuses(err error) bool {
 	return c.undone() || err != nil && (c.stopping() || c.allows(err))
 }
+
+// abandoned reports whether the caller of a step has gone, which is not the same as a timeout.
+func abandoned(ctx context.Context) bool { return errors.Is(ctx.Err(), context.Canceled) }
 
 // refusedBy reports whether err is a refusal that names one of the limits.
 func refusedBy(err error, limits ...node.Limit) bool {

@@ -57,6 +57,10 @@ var commonPromises = promises{
 	"grace":         "Leave gives a running function half of its time before it interrupts it.",
 	"handover":      "After Leave the node has no session, except for those that it has suspended.",
 	"leave":         "Leave finishes all its steps within its deadline.",
+	"no-refusal":    "No request of a busy service is refused or loses its outcome, however many others are abandoned.",
+	"served":        "A request whose client stays succeeds, except during a stall and for 5 s after it.",
+	"sheds":         "Likewise, a request that submits to a full queue gets ErrFull before its deadline.",
+	"abandoned":     "Seconds after the last request, none of their locks is held or awaited.",
 }
 
 var features []feature

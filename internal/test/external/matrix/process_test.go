@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"context"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"time"
@@ -25,6 +26,7 @@ type process struct {
 	ctx    context.Context // ends when the node has stopped
 	boot   *boot
 	remote func() *node.Node // a node of the other cluster, if the row has two
+	random *rand.Rand        // only run uses it
 
 	mu      sync.Mutex
 	goodAt  int64 // the stamp at which the last successful step began
@@ -53,6 +55,9 @@ func (p *process) run(quit context.Context, start program, offset time.Duration)
 			next = s
 		}
 		ctx, cancel := context.WithTimeout(p.ctx, callTimeout)
+		if p.abandoning.Load() {
+			abandonAtRandom(p.random, cancel)
+		}
 		p.record(began, next(ctx, &call{p, strconv.FormatInt(began, 10), began}))
 		cancel()
 	}

@@ -37,7 +37,7 @@ func useLargeReads(string) program {
 			brief, cancel := context.WithTimeout(ctx, took+6*time.Second)
 			defer cancel()
 			_, err = store.Get(brief, key, kv.Stale(time.Minute))
-			c.check("answered", err == nil || c.mayRepeat() || p.stopping(), "a linearizable read took %v: %v", took, err)
+			c.check("answered", err == nil || c.mayRepeat() || p.stopping() || abandoned(ctx), "a linearizable read took %v: %v", took, err)
 			return err
 		}, nil
 	}

@@ -51,7 +51,7 @@ func useResumes(name string) program {
 			}
 			h, err := mutex.TryLock(ctx, lock.WithSession(s), lock.WithOwner("shard"))
 			if err != nil {
-				c.check("kept", !held || c.mayRepeat() || p.stopping(), "%v", err)
+				c.check("kept", !held || c.mayRepeat() || p.stopping() || abandoned(ctx), "%v", err)
 				return cmp.Or(except(err, lock.ErrLocked), s.Close(ctx), errNotYet)
 			}
 			return shard.use(h.Context(), p, h.Token(), workTime)

@@ -37,7 +37,7 @@ func useSuspensions(name string) program {
 				if err == nil {
 					err = isPresent(own)(ctx, p.Node)
 				}
-				p.check("kept", err == nil || p.mayRepeat() || p.stopping(), "%v", err)
+				p.check("kept", err == nil || p.mayRepeat() || p.stopping() || abandoned(ctx), "%v", err)
 				if s.Valid() {
 					return s, nil
 				}

@@ -38,7 +38,8 @@ func useVolatileQueues(name string) program {
 				}
 				var echo string
 				result, err := q.Wait(ctx, id)
-				c.check("not-lost", p.stopping() || err == nil && result.Into(&echo) == nil && echo == c.id, "%+v: %v", result, err)
+				ran := err == nil && result.Into(&echo) == nil && echo == c.id
+				c.check("not-lost", ran || p.stopping() || abandoned(ctx), "%+v: %v", result, err)
 				return err
 			})
 		}, nil

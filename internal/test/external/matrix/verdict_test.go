@@ -20,6 +20,7 @@ type verdict struct {
 	manyQueues bool         // the cluster has more queues than a report lists
 	disturbed  atomic.Bool  // transient faults delay commits and watches by seconds
 	evicting   atomic.Bool  // the cluster forgets idle names to make room for accepted work
+	abandoning atomic.Bool  // the contexts of steps end at random moments
 
 	mu           sync.Mutex
 	broken       map[string]string // the first evidence for each promise
