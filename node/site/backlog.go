@@ -70,9 +70,9 @@ func (l *link) enqueue(k *call) {
 
 func (k *call) bulk() bool { return k.kind == frameDo && flow.LineOf(k.op, k.size) != flow.Prompt }
 
-// order keeps a command that has its sequence, or tasks with an order key, from being overtaken.
+// order keeps a command that has its sequence from being overtaken.
 func (k *call) order() flow.Order {
-	if k.kind == frameDo && (k.body != nil || k.ordered) {
+	if k.kind == frameDo && k.body != nil {
 		return flow.NeverOvertaken
 	}
 	return flow.AnyOrder

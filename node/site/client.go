@@ -58,7 +58,6 @@ type call struct {
 	signer   flow.Signer // nil if the command has come with its sequence, or needs none
 	unsigned command.Cmd // until it is signed
 	made     time.Time
-	ordered  bool // see callctx.WithOrder
 	op       command.Op
 	asked    consensus.Staleness
 	issued   time.Time // from when its task delays count; zero if it can have none
@@ -114,7 +113,7 @@ func (c *client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error
 
 // DoUnsigned implements [optional.LateSigner]. by is nil for a command that needs no signer.
 func (c *client) DoUnsigned(ctx context.Context, cmd command.Cmd, by flow.Signer) (command.Result, error) {
-	k := &call{frame: frame{kind: frameDo}, signer: by, ordered: callctx.Ordered(ctx), op: cmd.Op, session: cmd.Session}
+	k := &call{frame: frame{kind: frameDo}, signer: by, op: cmd.Op, session: cmd.Session}
 	if k.body, k.size = flow.Prepare(&cmd, by, maxCommand); k.body == nil {
 		k.unsigned = cmd
 	}

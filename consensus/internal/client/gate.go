@@ -3,7 +3,6 @@ package client
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 )
@@ -102,7 +101,7 @@ func (k *call) order() flow.Order {
 	switch {
 	case k.releases():
 		return flow.NeverOvertakes
-	case !k.query && (k.cmd != nil || callctx.Ordered(k.ctx)):
+	case !k.query && k.cmd != nil:
 		return flow.NeverOvertaken
 	}
 	return flow.AnyOrder
