@@ -8,9 +8,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
 	calls "github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
+	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -128,11 +130,30 @@ func (s *store) discardRecord(ctx context.Context, r *record) error {
 			return notStuck(r)
 		}
 	}
-	if err := s.remove(ctx, r.id, r.rev); err != nil {
-		return err
+
+	err := s.remove(ctx, r.id, r.rev)
+	if err == nil {
+		s.purgeTask(ctx, r)
 	}
-	s.purgeTask(ctx, r)
-	return nil
+	if ctx.Err() != nil && (err == nil || errors.Is(err, consensus.ErrUnknown)) {
+		kv.KeeperOf(s.keys).Go(func(ctx context.Context) { s.purgeOnceRemoved(callctx.WithOperatorHeadroom(ctx), r) })
+	}
+	return err
+}
+
+// purgeOnceRemoved completes a discard whose caller has left. The deletion of the record may still be in
+// flight, or may never take effect.
+func (s *store) purgeOnceRemoved(ctx context.Context, r *record) {
+	ctx, cancel := context.WithTimeout(ctx, s.stretch(10*time.Second))
+	defer cancel()
+
+	for pause := (wait.Backoff{First: 10 * time.Millisecond, Max: time.Second}); pause.Sleep(ctx); {
+		current, _, err := s.find(ctx, r.id)
+		if errors.Is(err, ErrNotFound) || (err == nil && current.Ticket != r.Ticket) {
+			s.purgeTask(ctx, r)
+			return
+		}
+	}
 }
 
 // remove deletes a run's keys, or returns kv.ErrConflict if its record has changed since rev.

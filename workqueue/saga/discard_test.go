@@ -1,13 +1,18 @@
 package saga_test
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
@@ -89,5 +94,34 @@ func TestDiscardDeletesOnlyRunsThatCannotContinue(t *testing.T) {
 		close(release)
 		require.Equal(t, "again aF", wait(t, s, "o1").State)
 		require.ErrorIs(t, in.Discard(ctx, "orders", "o1"), saga.ErrNotStuck)
+	})
+}
+
+func TestAnAbandonedDiscardRemovesTheTaskWithItsRunOrNeither(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond}))
+		n := c.Node((c.Index(c.WaitLeader(t.Context())) + 1) % 3)
+		var sc script
+		orders, in := open(t, n, sc.steps("a")...), saga.Inspect(n)
+
+		kept := 0
+		for patience := time.Millisecond / 2; patience < 25*time.Millisecond; patience += 2 * time.Millisecond {
+			id := patience.String()
+			require.NoError(t, orders.Start(t.Context(), id, ""))
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			_ = in.Discard(ctx, "orders", id)
+			cancel()
+			time.Sleep(time.Second)
+
+			if _, err := orders.Get(t.Context(), id); !errors.Is(err, saga.ErrNotFound) {
+				require.NoError(t, err)
+				kept++
+			}
+			info, err := in.Saga(t.Context(), "orders")
+			require.NoError(t, err)
+			require.Equal(t, kept, info.Active, "after %v", patience)
+		}
 	})
 }
