@@ -39,7 +39,7 @@ type Status struct {
 	Hash    uint64            // of the state after it: equal on all replicas (R1)
 	Lag     map[string]uint64 // at the leader: entries that each follower in touch lacks
 
-	// HeldWrites is how many writes and task commands this node holds back because the cluster is
+	// HeldWrites is how many writes, lock requests and task commands this node holds back because the cluster is
 	// behind, and HeldWritesTotal how many it has ever held back.
 	HeldWrites      int
 	HeldWritesTotal uint64
