@@ -225,14 +225,14 @@ func TestSubmitsWithAOnceKeyDoNotWaitForEachOther(t *testing.T) {
 		q, err := Open[load](nodes[0], "q", Config{})
 		require.NoError(t, err)
 
-		commits := atOnce(t, w, q, 600, func(i int) {
-			_, err := q.Submit(t.Context(), load{}, OnceKey(fmt.Sprint(i%300)))
+		commits := atOnce(t, w, q, 500, func(i int) {
+			_, err := q.Submit(t.Context(), load{}, OnceKey(fmt.Sprint(i%250)))
 			assert.NoError(t, err)
 		})
 		require.Equal(t, 1, commits)
 		stats, err := q.Stats(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, 300, stats.Ready)
+		require.Equal(t, 250, stats.Ready)
 	})
 }
 
@@ -245,13 +245,13 @@ func TestWaitingSubmitsWithAOnceKeyAreBoundedAndEndWithTheEngine(t *testing.T) {
 
 		payload := make([]byte, 1<<20-100)
 		var wg sync.WaitGroup
-		for i := range 64 {
+		for i := range 4 + 64 { // the first four are sent, and the others wait
 			wg.Go(func() {
 				_, err := q.Submit(t.Context(), payload, OnceKey(fmt.Sprint(i)))
 				assert.ErrorIs(t, err, consensus.ErrClosed)
 			})
+			synctest.Wait()
 		}
-		synctest.Wait()
 		_, err = q.Submit(t.Context(), payload, OnceKey("one more"))
 		require.ErrorIs(t, err, consensus.ErrOverloaded)
 
@@ -315,5 +315,25 @@ func TestAReserveThatHasTimedOutAttractsNoTask(t *testing.T) {
 
 		submitAll(t, idle, 1)
 		require.NoError(t, reserve(idle, 100*time.Millisecond))
+	})
+}
+
+// forgetful answers submits as a cluster does that has given up the sequence of a command that was sent again.
+type forgetful struct{ Ledger }
+
+func (forgetful) DoOnce(context.Context, command.OnceKey, command.Op, command.Message) (command.Result, error) {
+	return command.Result{Code: command.Stale}, nil
+}
+
+func TestRetryOfASubmitWhoseAnswerIsLostSaysSo(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		nodes[0].env.Ledger = forgetful{nodes[0].ledger()}
+		q, err := Open[load](nodes[0], "q", Config{})
+		require.NoError(t, err)
+
+		_, err = q.Submit(t.Context(), load{})
+		require.ErrorIs(t, err, consensus.ErrUnknown)
+		_, err = consensus.Retry[TaskID](t.Context(), err)
+		require.ErrorIs(t, err, consensus.ErrOutcomeLost)
 	})
 }

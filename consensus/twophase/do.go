@@ -42,8 +42,8 @@ var errReadChanged = errors.New("a key that Tx.KV uses changed while the decisio
 //     or none. The error's Retry asks for the decision, finishes the branches and returns as Do does.
 //
 // A nil fn is [consensus.ErrInvalid]. Do may return about 4 s after ctx has ended, so that a
-// cancelled request does not leave its branches locked. If the decision was already sent, Do waits up
-// to 2 s for its answer, so the transaction may still commit.
+// cancelled request does not leave its branches locked. If the decision was already sent, Do first waits up
+// to 2 s more for its answer, so the transaction may still commit.
 //
 // A node that leaves waits for running calls. It refuses new ones with [consensus.ErrClosed] when it
 // refuses locks.

@@ -110,7 +110,7 @@ func (g *Gate[T]) aim(now time.Duration) bool {
 	return g.target != 0 || cut || g.patience.took > w.allowed()/4
 }
 
-// Send counts a positive number of bytes as in flight, until Done or Drop is called with the result.
+// Send counts a positive number of bytes as in flight, until Done, Cancel or Drop is called with the result.
 func (g *Gate[T]) Send(bytes int, now time.Duration) Parcel {
 	if g.patience.probeDue(now) {
 		g.patience.probedAt = now
@@ -125,10 +125,13 @@ func (g *Gate[T]) Send(bytes int, now time.Duration) Parcel {
 // Its parcel stays in flight, because the call still uses capacity.
 func (g *Gate[T]) Abandon(since, now time.Duration) {
 	// A caller who leaves within about the time of an unhindered call says nothing about the load.
-	if age := now - since; age > max(2*g.window.fastest, leastCut) {
+	if age := now - since; age > g.unhindered() {
 		g.patience.abandoned(age, now)
 	}
 }
+
+// unhindered returns a generous time for a call that waits for no other.
+func (g *Gate[T]) unhindered() time.Duration { return max(2*g.window.fastest, leastCut) }
 
 // Done removes a parcel that was answered. wanted says that a caller was still waiting for it.
 func (g *Gate[T]) Done(p Parcel, wanted bool, now time.Duration) {
@@ -141,6 +144,20 @@ func (g *Gate[T]) Done(p Parcel, wanted bool, now time.Duration) {
 		g.window.fastest = took
 	}
 	g.window.Done(p, now)
+}
+
+// Cancel removes the parcel of an abandoned call whose answer will not be seen. That answer would have
+// been wasted, and would have taken at least until now.
+func (g *Gate[T]) Cancel(p Parcel, now time.Duration) {
+	g.aim(now)
+	took, allowed := now-p.sent, g.window.allowed()
+	g.patience.answered(max(took, g.patience.took), false, took > g.unhindered(), now)
+
+	if took > allowed {
+		g.window.Done(p, now)
+	} else {
+		g.window.Drop(p, now)
+	}
 }
 
 // Drop removes a parcel whose time says nothing about the throughput.

@@ -9,11 +9,11 @@ import (
 
 // visit is a call in the model of a link.
 type visit struct {
-	since, leaves time.Duration // leaves is 0 for a caller that waits for ever
-	waiter        *Waiter[*visit]
-	parcel        Parcel
-	ends          time.Duration
-	gone          bool
+	since  time.Duration
+	waiter *Waiter[*visit]
+	parcel Parcel
+	ends   time.Duration
+	gone   bool
 }
 
 // serve lets calls of 8 kB arrive for 30 s at a link that carries 100 of them a second. patience gives
@@ -79,7 +79,7 @@ func TestOverloadCostsOnlyTheExcess(t *testing.T) {
 }
 
 func TestPatientCallersDoNotStarveUnderOverload(t *testing.T) {
-	useful, longest := serve(500, func(i int) time.Duration { return min(time.Duration(i%10), 1) * time.Second })
+	useful, longest := serve(500, func(i int) time.Duration { return time.Duration(min(i%10, 1)) * time.Second })
 	require.Greater(t, useful, 0.75)
 	require.Less(t, longest, 3*time.Second)
 }

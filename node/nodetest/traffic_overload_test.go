@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 // These tests run in fake time, in which only the links limit the rate.
@@ -30,6 +33,7 @@ func TestOverloadCostsOnlyTheExcess(t *testing.T) {
 	writeEverywhere := func(_ *testing.T, c *webCluster) webCall {
 		return inTurn(putBytes(c.Node(0), size), putBytes(c.Node(1), size), putBytes(c.Node(2), size), putBytes(c.client, size))
 	}
+	submit := func(t *testing.T, c *webCluster) webCall { return submitBytes(t, c.follower, "q", size) }
 	read := func(t *testing.T, c *webCluster) webCall {
 		require.NoError(t, putBytes(c.client, size)(t.Context(), 0))
 		return func(ctx context.Context, _ int) error { return errorOf(c.client.KV("").Get(ctx, "0")) }
@@ -42,6 +46,7 @@ func TestOverloadCostsOnlyTheExcess(t *testing.T) {
 		"slightly too many writes": {1.5, write},
 		"far too many writes":      {5, write},
 		"writes of all nodes":      {3, writeEverywhere},
+		"submits":                  {5, submit},
 		"reads":                    {5, read},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,7 +104,7 @@ func TestAbandonedCallsDoNotSlowDownOthersOnASlowPath(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newWebCluster(t, nearby)
 				slowDown(c)
-				put := putBytes(c.follower, 1000)
+				put := inTurn(putBytes(c.follower, 500), submitBytes(t, c.follower, "q", 10))
 				alone := patientRate(t, 200, put)
 
 				var others sync.WaitGroup
@@ -111,7 +116,7 @@ func TestAbandonedCallsDoNotSlowDownOthersOnASlowPath(t *testing.T) {
 				beside := patientRate(t, 200, put)
 				others.Wait()
 
-				t.Logf("%.0f writes a second alone, and %.0f beside abandoned ones", alone, beside)
+				t.Logf("%.0f calls a second alone, and %.0f beside abandoned ones", alone, beside)
 				require.Greater(t, beside, 0.85*alone)
 			})
 		})
@@ -136,5 +141,67 @@ func TestCallersNearTheirDeadlineRecoverFromAStall(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+// What a queue has learned about the time of a commit is wrong after each of these faults.
+func TestSubmitsRecoverWhileTheyKeepArriving(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	const length = 3 * time.Second // of each fault, which begins after 1 s or at once
+
+	for name, fault := range map[string]func(*webCluster) *node.Node{
+		"the submitter loses the lead": func(c *webCluster) *node.Node {
+			time.AfterFunc(time.Second, func() { c.Pause(c.leader, length) })
+			return c.Node(c.leader)
+		},
+		"the first submit meets a stall": func(c *webCluster) *node.Node {
+			c.stall(length)
+			return c.follower
+		},
+		"the disks are slower after a stall": func(c *webCluster) *node.Node {
+			time.AfterFunc(time.Second, func() {
+				c.stall(length)
+				for i := range 3 {
+					slowSyncs(c.Disk(i), 40*time.Millisecond)
+				}
+			})
+			return c.follower
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const rate, recovered = 500, 9
+				c := newWebCluster(t, memnet.Rule{Delay: 10 * time.Millisecond})
+				submit := disconnecting(time.Second, submitBytes(t, fault(c), "q", 10))
+
+				errs := make([]error, rate*(recovered+1))
+				arrivals(t.Context(), len(errs), rate, func(ctx context.Context, i int) { errs[i] = submit(ctx, i) })
+				for _, err := range errs[rate*recovered:] {
+					require.NoError(t, err)
+				}
+			})
+		})
+	}
+}
+
+func TestABacklogOfSubmitsWithAOnceKeyDoesNotBlockOtherQueues(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newWebCluster(t, memnet.Rule{Delay: time.Millisecond, Rate: 1_250_000})
+		q, err := workqueue.Open[[]byte](c.follower, "import", workqueue.Config{})
+		require.NoError(t, err)
+
+		var backlog sync.WaitGroup
+		defer backlog.Wait()
+		for i := range 800 {
+			backlog.Go(func() {
+				assert.NoError(t, errorOf(q.Submit(t.Context(), make([]byte, 5000), workqueue.OnceKey(fmt.Sprint(i)))))
+			})
+		}
+		time.Sleep(500 * time.Millisecond)
+
+		require.NoError(t, disconnecting(time.Second, submitBytes(t, c.follower, "other", 10))(t.Context(), 0))
 	})
 }

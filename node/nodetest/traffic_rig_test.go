@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 // webCluster has three voters and a node without a replica, with the default timings.
@@ -51,6 +52,14 @@ type webCall func(ctx context.Context, i int) error
 func putBytes(n *node.Node, size int) webCall {
 	value := make([]byte, size)
 	return func(ctx context.Context, i int) error { return errorOf(n.KV("").Put(ctx, fmt.Sprint(i%100), value)) }
+}
+
+func submitBytes(t *testing.T, n *node.Node, queue string, size int) webCall {
+	t.Helper()
+	q, err := workqueue.Open[[]byte](n, queue, workqueue.Config{})
+	require.NoError(t, err)
+	payload := make([]byte, size)
+	return func(ctx context.Context, _ int) error { return errorOf(q.Submit(ctx, payload)) }
 }
 
 func lockOneOf(n *node.Node, names int) webCall {

@@ -28,18 +28,14 @@ type backlog struct {
 	epoch    time.Time
 }
 
-type gate struct {
-	flow.Gate[*call]
-	abandoned []*call // that were written, and still take room
-}
+type gate = flow.Gate[*call]
 
 func newBacklog() backlog {
-	newGate := func(target time.Duration) gate { return gate{Gate: flow.NewGate[*call](target, backlogBytes)} }
-	return backlog{writes: newGate(backlogTime), locks: newGate(backlogTime), reads: newGate(0), epoch: time.Now()}
+	return backlog{
+		writes: flow.NewGate[*call](backlogTime, backlogBytes), locks: flow.NewGate[*call](backlogTime, backlogBytes),
+		reads: flow.NewGate[*call](0, backlogBytes), epoch: time.Now(),
+	}
 }
-
-// gates returns the gates in the order in which their calls are written.
-func (b *backlog) gates() [3]*gate { return [...]*gate{&b.locks, &b.reads, &b.writes} }
 
 // gateOf returns the gate of k, or nil if it never waits for room.
 func (b *backlog) gateOf(k *call) *gate {
@@ -129,7 +125,7 @@ func (l *link) next() (k *call) {
 
 	b := &l.backlog
 	now := time.Since(b.epoch)
-	for _, g := range b.gates() {
+	for _, g := range [...]*gate{&b.locks, &b.reads, &b.writes} {
 		if w := g.Next(now); w != nil && b.pass(g, w.Call, now) {
 			return w.Call
 		}
@@ -146,16 +142,15 @@ func (b *backlog) pass(g *gate, k *call, now time.Duration) bool {
 	size := k.size
 	if k.kind != frameDo {
 		size += b.answerSize
+	} else if !b.places.Allow(g.Parcels(), b.writes.Parcels()+b.locks.Parcels(), now) {
+		return false
 	}
-
-	// Only an answer frees the room of abandoned calls, so one call always passes beside them.
-	room := g.Fits(size, now) && (k.kind != frameDo || b.places.Allow(g.Parcels(), b.writes.Parcels()+b.locks.Parcels()))
-	if !room && g.Parcels() > len(g.abandoned) {
+	if !g.Fits(size, now) {
 		return false
 	}
 
 	g.Remove(k.held)
-	k.held, k.parcel, k.sent = nil, g.Send(size, now), now
+	k.held, k.parcel = nil, g.Send(size, now)
 	return true
 }
 
@@ -173,50 +168,20 @@ func (l *link) ended(k *call, answered bool) {
 		k.held = nil
 	case k.parcel == flow.Parcel{}:
 		b.releases = slices.DeleteFunc(b.releases, func(r *call) bool { return r == k })
-	case answered:
-		b.answered(g, k, &k.result, true)
-	default:
+	case !answered: // a gateway does not answer a cancelled call
 		g.Abandon(k.made.Sub(b.epoch), now)
-		g.abandoned = append(g.abandoned, k)
+		g.Cancel(k.parcel, now)
+	case k.kind == frameDo:
+		g.Done(k.parcel, true, now)
+		b.places.Answered(&k.result, now)
+	default:
+		g.Done(k.parcel, true, now)
+		b.answerSize += (len(k.result.Body) - b.answerSize) / 8
 	}
 
 	if b.writes.Waiting()+b.locks.Waiting()+b.reads.Waiting()+len(b.releases) > 0 {
 		l.ready.Notify()
 	}
-}
-
-// answeredLate takes an answer that the gateway had sent before it knew that the caller had left.
-// client.mu is held.
-func (l *link) answeredLate(id uint64, res *command.Result) {
-	b := &l.backlog
-	for _, g := range b.gates() {
-		if i := slices.IndexFunc(g.abandoned, func(k *call) bool { return k.id == id }); i >= 0 {
-			k := g.abandoned[i]
-			g.abandoned = slices.Delete(g.abandoned, i, i+1)
-			b.answered(g, k, res, false)
-			l.ready.Notify()
-		}
-	}
-}
-
-// answered frees the room of k. A gateway does not answer a call that is cancelled in time, so k also
-// frees the room of the abandoned calls that were written before it.
-func (b *backlog) answered(g *gate, k *call, res *command.Result, wanted bool) {
-	now := time.Since(b.epoch)
-	g.Done(k.parcel, wanted, now)
-	if k.kind == frameDo {
-		b.places.Answered(res)
-	} else {
-		b.answerSize += (len(res.Body) - b.answerSize) / 8
-	}
-
-	g.abandoned = slices.DeleteFunc(g.abandoned, func(gone *call) bool {
-		passed := gone.sent <= k.sent
-		if passed {
-			g.Done(gone.parcel, false, now)
-		}
-		return passed
-	})
 }
 
 // renewer returns the client that sends the next renewal. While an earlier one is late, that is a

@@ -14,7 +14,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
+	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -102,5 +104,36 @@ func TestMoreCallsThanASessionHasRoomForGoToASite(t *testing.T) {
 
 		require.NoError(t, cmp.Or(errs...))
 		require.EqualValues(t, calls, must(remote.Counter("n").Add(t.Context(), 0))(t))
+	})
+}
+
+func TestWritesToASiteRecoverFromALostQuorumWhileTheyKeepArriving(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		lan := nodetest.Configure(func(_ int, c *node.Config) { c.Pace, c.SessionTTL = node.LAN, 10*time.Second })
+		fra := f.Add("fra", 1, 1, site.Export{}, lan)
+		nyc := f.Add("nyc", 3, 2, sitetest.Everything, lan, nodetest.Links(memnet.Rule{Delay: 2 * time.Millisecond}))
+		f.Settle()
+		f.SetRoundTrip(fra.Cluster, nyc.Cluster, 40*time.Millisecond)
+		store, value := fra.Sites(0).At("nyc").KV(""), make([]byte, 1000)
+		must(store.Put(t.Context(), "k", value))(t)
+
+		// Afterwards the site commits more slowly than the callers have learned.
+		time.AfterFunc(time.Second, func() {
+			nyc.Partition([]int{0}, []int{1}, []int{2})
+			nyc.SetLinks(memnet.Rule{Delay: 40 * time.Millisecond})
+		})
+		time.AfterFunc(4*time.Second, nyc.Heal)
+
+		const rate, recovered = 300, 10
+		errs := make([]error, rate*(recovered+1))
+		var wg sync.WaitGroup
+		for i := range errs {
+			time.Sleep(time.Second / rate)
+			wg.Go(func() { errs[i] = errOf(store.Put(within(t, time.Second), "k", value)) })
+		}
+		wg.Wait()
+		require.NoError(t, cmp.Or(errs[rate*recovered:]...))
 	})
 }

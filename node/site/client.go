@@ -73,7 +73,6 @@ type call struct {
 	held    *flow.Waiter[*call] // its place in a gate of the link's backlog, or nil
 	behind  *call               // of a release: the last held write that it must follow
 	parcel  flow.Parcel         // its room in that gate
-	sent    time.Duration       // when it got that room, on the backlog's clock
 	decoded bool                // named is set
 	named   []command.HoldRef
 }

@@ -234,8 +234,6 @@ func (c *client) receive(l *link, f frame) error {
 	switch k, w := c.calls[f.id], l.watches[f.id]; {
 	case k != nil && f.kind == frameResult:
 		c.settle(k, res, nil)
-	case f.kind == frameResult:
-		l.answeredLate(f.id, &res)
 	case k != nil && f.kind == frameFailure:
 		c.settle(k, res, errorOf(f, k.asked))
 	case w != nil && f.kind == frameUpdate:

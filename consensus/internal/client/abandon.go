@@ -105,5 +105,5 @@ func (c *Client) retry(ctx context.Context, k *call) (command.Result, error) {
 	return r, err
 }
 
-// lost is the cause of an outcome that went with its session.
-var lost = fmt.Errorf("%w: %w", outcome.ErrOutcomeLost, outcome.ErrSessionExpired)
+// errLost is the cause of an outcome that went with its session.
+var errLost = fmt.Errorf("%w: %w", outcome.ErrOutcomeLost, outcome.ErrSessionExpired)

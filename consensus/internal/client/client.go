@@ -426,7 +426,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 			// A refusal stands for earlier attempts too: the leader refuses no copy of an applied command.
 			k.result, k.err = r.Result, denial(outcome.DeniedIn(&r.Result))
 			if k.unsure && !k.query && command.OutcomeLost(k.op, &r.Result) {
-				k.err = c.unknown(k, lost)
+				k.err = c.unknown(k, errLost)
 			}
 			if k.signer != nil && !k.unsure {
 				k.result = flow.FirstAnswer(k.result)

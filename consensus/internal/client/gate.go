@@ -129,7 +129,7 @@ func (c *Client) pass(k *call, now time.Duration) bool {
 	g, size := c.gateOf(k), k.size
 	if k.query {
 		size += c.answerSize
-	} else if !c.places.Allow(g.Parcels(), c.commandsInFlight()) {
+	} else if !c.places.Allow(g.Parcels(), c.commandsInFlight(), now) {
 		return false
 	}
 	if !g.Fits(size, now) {
@@ -188,7 +188,7 @@ func (c *Client) freeRoom(k *call, res *command.Result, wanted bool, now time.Du
 	if k.query {
 		c.answerSize += (len(res.Body) - c.answerSize) / 8
 	} else if k.signer != nil { // the sessions of other sites must not slow down this node's
-		c.places.Answered(res)
+		c.places.Answered(res, now)
 	}
 }
 

@@ -37,6 +37,9 @@ func (c *Client) review(l link) {
 		}
 		inUse = inUse || k.express
 	}
+	for _, k := range c.abandoned { // only its answer frees its room
+		inUse = inUse || k.express
+	}
 	c.reviewed = c.last
 	c.congested = now < c.congestedUntil && l.openExpress()
 	if c.congested {

@@ -91,7 +91,7 @@ func (r *reply) retry(ctx context.Context) (results []command.Result, err error)
 
 // submit sends one flight as a command.Submit, or several as a batch. If they are all of one queue, it
 // declares its settings first. Different queues share a command only once theirs are declared.
-func (e *Engine) submit(ctx context.Context, once command.OnceKey, flights []*flight, size int) (r *reply) {
+func (e *Engine) submit(ctx context.Context, flights []*flight, size int) (r *reply) {
 	began, answers := time.Now(), e.silence.answers.Load()
 	defer func() { e.silence.note(ctx, r.err, began, answers) }()
 
@@ -106,7 +106,7 @@ func (e *Engine) submit(ctx context.Context, once command.OnceKey, flights []*fl
 	}
 
 	now := time.Now()
-	return e.do(callctx.WithIssueTime(callctx.WithHeadroom(ctx, least), now), once, submitBody(flights, size, now))
+	return e.do(callctx.WithIssueTime(callctx.WithHeadroom(ctx, least), now), flights[0].subs[0].once, submitBody(flights, size, now))
 }
 
 // do sends a command.Submit, or a batch of them.
@@ -139,7 +139,7 @@ func (e *Engine) sendSubmits(queues []*Queue) {
 		}
 		least, most := headrooms(f.subs)
 		declared := d.explicit == 0 || d.isDeclared(nil)
-		if least == most && declared && !f.separate && !e.silence.lasts() {
+		if least == most && declared && !f.separate && !f.named() && !e.silence.lasts() {
 			levels[least] = append(levels[least], f)
 		} else {
 			e.goOrRun(func() { d.flyAlone(f); d.reschedule() })
@@ -187,7 +187,7 @@ func (e *Engine) fly(all []*flight, size int) {
 		return
 	}
 
-	r := e.submit(a.ctx, command.OnceKey{}, all[:n], size)
+	r := e.submit(a.ctx, all[:n], size)
 	for i, f := range all[:n] {
 		f.separate = r.err == nil && f.mayPartlySucceed(r.results[i].Code)
 		if f.separate {

@@ -70,8 +70,11 @@ func (u *fullness) resembles(s *submission) bool {
 }
 
 // needsOnlyRoom reports whether the answer to s depends on its size alone. A full queue still answers a
-// duplicate, reports a missing predecessor or group first, and has a separate limit on sets of labels.
+// repeat or a duplicate, reports a missing predecessor or group first, and has a separate limit on sets of labels.
 func (s *submission) needsOnlyRoom() bool {
+	if s.once.Key != "" {
+		return false
+	}
 	for i := range s.tasks {
 		if t := &s.tasks[i]; t.Unique != "" || len(t.After) > 0 || t.Group != 0 || len(t.Needs) > 0 {
 			return false

@@ -3,15 +3,18 @@ package durable
 import (
 	"context"
 	"slices"
-
-	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
-// submitOutside handles a submission that cannot enter the outbox at once, because it has a OnceKey or
-// has to wait for earlier ones. The caller has counted it in d.outside and d.outsize.
-func (d *Queue) submitOutside(ctx context.Context, s *submission, once command.OnceKey, earlier []*submission) ([]queuetype.TaskID, error) {
+// awaitOrphans waits until s cannot overtake an abandoned submission with one of its order keys. It
+// reports false if ctx has ended first. d.mu is held, except during the wait.
+func (d *Queue) awaitOrphans(ctx context.Context, s *submission) bool {
+	earlier := d.orphans.before(s)
+	if len(earlier) == 0 {
+		return true
+	}
+
+	d.outside, d.outsize = d.outside+1, d.outsize+s.size
+	d.mu.Unlock()
 	for _, o := range earlier {
 		select {
 		case <-o.done:
@@ -19,37 +22,9 @@ func (d *Queue) submitOutside(ctx context.Context, s *submission, once command.O
 		}
 	}
 
-	switch {
-	case ctx.Err() != nil:
-		s.err = d.engine.Ledger.Unserved(ctx)
-	case once.Key != "":
-		d.sendOnce(ctx, s, once)
-	}
-
 	d.mu.Lock()
 	d.outside, d.outsize = d.outside-1, d.outsize-s.size
-	if s.err == nil && once.Key == "" {
-		return d.submitShared(ctx, s)
-	}
-	d.mu.Unlock()
-	return s.outcome(context.Cause(ctx))
-}
-
-// sendOnce sends s from its caller's goroutine. A OnceKey names a whole command, so there is nothing to
-// share, and the consensus client decides how many such commands are in flight.
-func (d *Queue) sendOnce(ctx context.Context, s *submission, once command.OnceKey) {
-	e, subs := d.engine, []*submission{s}
-	if e.Ctx.Err() != nil {
-		s.err = consensus.ErrClosed
-		return
-	}
-
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stop := context.AfterFunc(e.Ctx, func() { cancel(consensus.ErrClosed) })
-	defer stop()
-
-	deliver(subs, e.submit(ctx, once, []*flight{{queue: d, subs: subs}}, s.size), 0)
+	return ctx.Err() == nil
 }
 
 // orphans holds the submissions that are still in flight although their callers have left, by order key.
