@@ -21,8 +21,9 @@ const (
 // and all the capacity goes to answers that nobody wants. So when calls are abandoned in flight, the
 // gate does two things:
 //
-//   - It skips the calls that are about to reach the age at which others were abandoned. They stay in
-//     the queue, and go first once they are older than that, so a patient caller does not starve.
+//   - It skips the calls that are about to reach the age at which others were abandoned, unless it could
+//     serve the whole queue in time. They stay in the queue, and go first once they are older than that,
+//     so a patient caller does not starve.
 //   - If most answers come too late, it shortens the window to a quarter of the usual such age.
 //
 // Times are readings of one monotonic clock. A Gate is not safe for concurrent use.
@@ -73,16 +74,16 @@ func (g *Gate[T]) Remove(w *Waiter[T]) { g.queue.remove(w) }
 
 // Next returns the waiter whose turn it is without removing it, or nil if the queue is empty.
 func (g *Gate[T]) Next(now time.Duration) *Waiter[T] {
-	oldest, limit := g.queue.oldest, g.patience.limit(now)
-	if oldest == nil || oldest.order != AnyOrder || now-oldest.since >= limit || g.patience.probeDue(now) {
+	p, oldest := &g.patience, g.queue.oldest
+	if oldest == nil || oldest.order != AnyOrder || now-oldest.since >= p.limit(now) {
 		return oldest
 	}
 
-	arrival := now - g.patience.safeAge()
-	if oldest.since > arrival {
+	age := p.safeAge()
+	if now-oldest.since < age || p.probeDue(now) || p.keepsUp(g.queue.length+g.window.Parcels()) {
 		return oldest
 	}
-	return g.queue.firstAfter(arrival)
+	return g.queue.firstAfter(now - age)
 }
 
 // Parcels returns the number of parcels in flight.

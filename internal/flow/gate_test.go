@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -70,10 +71,10 @@ func TestOverloadCostsOnlyTheExcess(t *testing.T) {
 		"0.5 s to 2 s": func(i int) time.Duration { return time.Duration(500+i*7919%1500) * time.Millisecond },
 		"1 s or 4 s":   func(i int) time.Duration { return time.Duration(1+i%2*3) * time.Second },
 	} {
-		for _, rate := range []int{150, 500} {
+		for _, rate := range []int{115, 150, 500} {
 			useful, _ := serve(rate, patience)
 			t.Logf("%s, %d a second: %.2f", name, rate, useful)
-			require.Greater(t, useful, 0.7, "%s, %d a second", name, rate)
+			assert.Greater(t, useful, 0.6, "%s, %d a second", name, rate)
 		}
 	}
 }

@@ -30,6 +30,10 @@ type patience struct {
 	took      time.Duration // of recent answers; it rises at once and falls slowly
 	wasted    float64       // the share of recent answers for which nobody waited
 
+	served   float64 // answers in a second, measured over periods of the length longest
+	answers  int     // in the current period
+	periodAt time.Duration
+
 	cut    time.Duration // the target that was chosen when most answers were wasted; 0 if they never were
 	cutAt  time.Duration
 	fullAt time.Duration // when the window last had no room for a call
@@ -52,6 +56,12 @@ func (p *patience) abandoned(age, now time.Duration) {
 // call has spent so long in the window that a smaller one would have made a difference.
 func (p *patience) answered(took time.Duration, wanted, full bool, now time.Duration) {
 	p.took = max(took, p.took-(p.took-took)/recent)
+
+	p.answers++
+	if period := now - p.periodAt; period > max(p.longest, leastCut) {
+		p.served, p.answers, p.periodAt = float64(p.answers)/period.Seconds(), 0, now
+	}
+
 	if wanted {
 		p.wasted -= p.wasted / recent
 		return
@@ -69,6 +79,12 @@ func (p *patience) limit(now time.Duration) time.Duration {
 		return 0
 	}
 	return p.longest
+}
+
+// keepsUp reports whether so many calls can all be answered in time if they are served in order. Skipping
+// would then only make some of them late, and so renew the evidence for more skipping.
+func (p *patience) keepsUp(calls int) bool {
+	return float64(calls) < 0.85*p.served*p.longest.Seconds()
 }
 
 func (p *patience) probeDue(now time.Duration) bool {

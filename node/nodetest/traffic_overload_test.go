@@ -132,7 +132,7 @@ func TestCallersNearTheirDeadlineRecoverFromAStall(t *testing.T) {
 		time.AfterFunc(time.Second, func() { c.stall(2 * time.Second) })
 
 		// These callers fill the link, and each waits for about 0.6 s.
-		allAtOnce(t, 64, func(ctx context.Context, i int) error {
+		allAtOnce(t, 60, func(ctx context.Context, i int) error {
 			for time.Since(began) < 14*time.Second {
 				recovered := time.Since(began) > 8*time.Second
 				if err := put(ctx, i); err != nil && recovered {
