@@ -92,7 +92,7 @@ func TestOverloadCostsOnlyTheExcessOfSubmits(t *testing.T) {
 	for name, load := range map[string]struct {
 		queues, rate int
 		useful       float64 // the least share of the capacity; it is usually above 0.8
-	}{"one queue": {1, 700, 0.7}, "a dozen": {12, 300, 0.5}} {
+	}{"one queue": {1, 700, 0.7}, "a dozen": {12, 300, 0.6}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, queues := followerQueues(t, load.queues, workqueue.Config{})
@@ -116,7 +116,7 @@ func TestOverloadCostsOnlyTheExcessOfSubmits(t *testing.T) {
 					}
 				})
 				patient.Wait()
-				fmt.Println(name, float64(served.Load())/measured/capacity)
+				t.Logf("%.2f of the capacity is useful", float64(served.Load())/measured/capacity)
 				require.Greater(t, float64(served.Load())/measured/capacity, load.useful)
 			})
 		})

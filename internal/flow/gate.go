@@ -12,6 +12,9 @@ const (
 	// cutWindow is the smallest size of a shortened window. With MinWindow, those of a few nodes together
 	// would exceed the target.
 	cutWindow = 4 << 10
+	// slowPathAfter is how long the windows of other senders may take to shrink and drain. Until then a
+	// slow parcel has probably waited behind theirs.
+	slowPathAfter = 3 * time.Second
 )
 
 // Gate is a [Window] with a queue of the calls that wait for it. Calls pass in the order of their
@@ -32,6 +35,9 @@ type Gate[T any] struct {
 	window   Window
 	patience patience
 	queue    queue[T]
+
+	slowTook  time.Duration // the least time of the slow parcels since slowSince; 0 if the last one was not slow
+	slowSince time.Duration
 }
 
 // NewGate returns a gate whose window has the given Target and Max. With a target of 0, it lets
@@ -139,12 +145,23 @@ func (g *Gate[T]) Done(p Parcel, wanted bool, now time.Duration) {
 	g.aim(now)
 	took, allowed := now-p.sent, g.window.allowed()
 	g.patience.answered(took, wanted, took > allowed/2, now)
-
-	// If even the smallest window takes far too long, the path itself has become slower.
-	if p.smallest && took > allowed*3/2 {
-		g.window.fastest = took
-	}
+	g.notePath(took, p.smallest && took > allowed*3/2, now)
 	g.window.Done(p, now)
+}
+
+// notePath notices that the path itself has become slower, which no cut can remedy. slow says that even
+// the smallest window has taken far too long.
+func (g *Gate[T]) notePath(took time.Duration, slow bool, now time.Duration) {
+	switch {
+	case !slow:
+		g.slowTook = 0
+	case g.slowTook == 0:
+		g.slowTook, g.slowSince = took, now
+	case now-g.slowSince < slowPathAfter:
+		g.slowTook = min(g.slowTook, took)
+	default:
+		g.window.fastest, g.slowTook = min(g.slowTook, took), 0
+	}
 }
 
 // Cancel removes the parcel of an abandoned call whose answer will not be seen. That answer would have

@@ -166,7 +166,7 @@ func TestAShortenedWindowGrowsAgainOnAPathThatHasBecomeSlow(t *testing.T) {
 	g.Done(g.Send(1, now-4*ms), true, now)
 	waste(&g, 100*ms, 900*ms, now)
 
-	for range 8 {
+	for range 25 {
 		var parcels []Parcel
 		for g.Fits(1000, now) {
 			parcels = append(parcels, g.Send(1000, now))
