@@ -143,9 +143,10 @@ func (m *model) loseLink() {
 	}
 }
 
-// retry asks for an unknown outcome, which must be there for as long as the books say so.
+// retry asks for an unknown outcome, which must be there for as long as the books say so. It
+// leaves the oldest one, which holds the floor back, so that later answers have to be named.
 func (m *model) retry(roomy bool) {
-	seq := m.books.unknown[m.random.IntN(len(m.books.unknown))]
+	seq := m.books.unknown[1+m.random.IntN(len(m.books.unknown)-1)]
 	k := m.all[slices.IndexFunc(m.all, func(k *modelCall) bool { return k.seq == seq })]
 	first := k.applied
 	if res := m.deliver(k); first != nil && roomy {
@@ -157,6 +158,11 @@ func (m *model) retry(roomy bool) {
 // run makes calls with at most inFlight of them at a time, and lets everything end. roomy says that the
 // cluster keeps a place for each of them.
 func (m *model) run(calls, inFlight int, leaving float64, roomy bool) {
+	m.send(0)
+	m.all[0].abandoned = true
+	m.books.mayRetry(&m.all[0].signature)
+	m.loseLink()
+
 	for id, steps := 0, 0; id < calls || len(m.open) > 0; steps++ {
 		require.Less(m.t, steps, 400*calls, "the calls make no progress")
 		burst, lane := 1+m.random.IntN(inFlight), &m.lanes[m.random.IntN(2)]
@@ -184,7 +190,7 @@ func (m *model) run(calls, inFlight int, leaving float64, roomy bool) {
 			}
 		case draw < 97:
 			m.loseLink()
-		case len(m.books.unknown) > 0:
+		case len(m.books.unknown) > 1:
 			m.retry(roomy)
 		}
 	}
@@ -209,7 +215,7 @@ func (m *model) requireNothingLeft() {
 func TestTheBooksAgreeWithTheClustersWindow(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
-	for seed := range testsize.Pick[uint64](3, 12) {
+	for seed := range testsize.Pick[uint64](6, 24) {
 		leaving := []float64{0.001, 0.05, 0.5}[seed%3]
 
 		t.Run(fmt.Sprint("default limits/", seed), func(t *testing.T) {
@@ -232,4 +238,19 @@ func TestTheBooksAgreeWithTheClustersWindow(t *testing.T) {
 			m.requireNothingLeft()
 		})
 	}
+}
+
+func TestUnknownOutcomesAreGivenUpOnlyAsFarAsTheyStopOtherCalls(t *testing.T) {
+	m := newModel(t, 0, command.Bounds{Answers: 1 << 20})
+	m.largeEvery = 1
+	for id := range 7 { // all but the first get the large old value, which fills the window
+		m.send(id)
+		m.deliver(m.all[id])
+		m.books.mayRetry(&m.all[id].signature)
+	}
+
+	add := &command.Add{Name: "n", Delta: 1}
+	require.Equal(t, command.WindowFull, m.now(command.OpAdd, add).Code)
+	require.Equal(t, command.OK, m.now(command.OpAdd, add).Code)
+	require.Equal(t, *m.all[6].applied, m.deliver(m.all[6]), "the newest can still be asked for")
 }
