@@ -23,12 +23,12 @@ func (c *Client) abandon(k *call) {
 
 	switch {
 	case k.inFlight() && k.link == nil: // it was refused, and waited for another try
-		c.gateOf(k).Drop(k.parcel, now)
+		gateOf(c, k).Drop(k.parcel, now)
 		c.admit(now)
 	case k.inFlight():
 		c.abandoned[k.id] = k
 		if k.stage.Load() == left {
-			c.gateOf(k).Abandon(k.since, now)
+			gateOf(c, k).Abandon(k.since, now)
 		}
 	case k.signer != nil && k.link != nil && k.stage.Load() == left: // a release, which takes no room
 		c.abandoned[k.id] = k
@@ -50,7 +50,7 @@ func (c *Client) settleAbandoned(l link, r *protocol.Reply, now time.Duration) {
 
 	if r.Verdict != protocol.Answered {
 		if k.inFlight() {
-			c.gateOf(k).Drop(k.parcel, now)
+			gateOf(c, k).Drop(k.parcel, now)
 		}
 		return
 	}

@@ -61,7 +61,7 @@ type Client struct {
 	lingerTimer *time.Timer
 
 	// Holding calls back: see gate.go.
-	gates      [gateCount]flow.Gate[*call]
+	gates      any // see gatesOf
 	places     flow.Places
 	answerSize int // of recent reads
 	backlog    Backlog
@@ -143,7 +143,7 @@ func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn
 // Driver.Close.
 func New(ctx context.Context, cfg *config.Config, hint *protocol.LeaderHint, host Host) (*Client, Driver) {
 	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: wait.NewSignal(), refused: wait.NewSignal()}
-	c.epoch, c.abandoned = time.Now(), map[uint64]*call{}
+	c.epoch, c.abandoned, c.gates = time.Now(), map[uint64]*call{}, new([gateCount]flow.Gate[*call])
 	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
 	return c, Driver{c}

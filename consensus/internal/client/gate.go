@@ -45,20 +45,23 @@ func (c *Client) resetGates() {
 	clear(c.abandoned)
 
 	for line := range flow.Lines {
-		c.gates[line] = flow.NewGate[*call](max(gateTime, 2*c.cfg.Pace.ElectionTimeout()), gateBytes)
+		gatesOf(c)[line] = flow.NewGate[*call](max(gateTime, 2*c.cfg.Pace.ElectionTimeout()), gateBytes)
 	}
-	c.gates[readGate] = flow.NewGate[*call](0, gateBytes)
+	gatesOf(c)[readGate] = flow.NewGate[*call](0, gateBytes)
 }
 
+// gatesOf restores the type of Client.gates, which is opaque so that importers do not compile flow.Gate.
+func gatesOf(c *Client) *[gateCount]flow.Gate[*call] { return c.gates.(*[gateCount]flow.Gate[*call]) }
+
 // gateOf returns the gate in which k waits or takes room. A release waits among the writes.
-func (c *Client) gateOf(k *call) *flow.Gate[*call] {
+func gateOf(c *Client, k *call) *flow.Gate[*call] {
 	switch {
 	case k.query:
-		return &c.gates[readGate]
+		return &gatesOf(c)[readGate]
 	case k.releases():
-		return &c.gates[flow.Writes]
+		return &gatesOf(c)[flow.Writes]
 	}
-	return &c.gates[k.line]
+	return &gatesOf(c)[k.line]
 }
 
 // takesRoom is false for the calls that keep a lease or give something back, which never wait for room.
@@ -75,7 +78,7 @@ func (k *call) inFlight() bool { return k.parcel != flow.Parcel{} }
 // hold queues k and reports true, unless k may go to the link at once. A release takes no room, but stays
 // behind the writes that are held unless it may overtake them. c.mu is held.
 func (c *Client) hold(k *call) bool {
-	g := c.gateOf(k)
+	g := gateOf(c, k)
 	switch {
 	case k.releases():
 		if k.express || g.Waiting() == 0 {
@@ -111,7 +114,7 @@ func (c *Client) unhold(k *call) {
 	if k.held == nil {
 		return
 	}
-	c.gateOf(k).Remove(k.held)
+	gateOf(c, k).Remove(k.held)
 	k.held = nil
 
 	if k.takesRoom() && !k.query {
@@ -126,7 +129,7 @@ func (c *Client) pass(k *call, now time.Duration) bool {
 		return true
 	}
 
-	g, size := c.gateOf(k), k.size
+	g, size := gateOf(c, k), k.size
 	if k.query {
 		size += c.answerSize
 	} else if !c.places.Allow(g.Parcels(), c.commandsInFlight(), now) {
@@ -142,7 +145,7 @@ func (c *Client) pass(k *call, now time.Duration) bool {
 
 func (c *Client) commandsInFlight() (n int) {
 	for line := range flow.Lines {
-		n += c.gates[line].Parcels()
+		n += gatesOf(c)[line].Parcels()
 	}
 	return n
 }
@@ -150,8 +153,8 @@ func (c *Client) commandsInFlight() (n int) {
 // admit gives the link the held calls for which there is room. c.mu is held.
 func (c *Client) admit(now time.Duration) {
 	var batch []*call
-	for i := range c.gates {
-		g := &c.gates[i]
+	for i := range gateCount {
+		g := &gatesOf(c)[i]
 		for w := g.Next(now); w != nil && c.pass(w.Call, now); w = g.Next(now) {
 			k := w.Call
 			c.unhold(k)
@@ -182,7 +185,7 @@ func (c *Client) freeRoom(k *call, res *command.Result, wanted bool, now time.Du
 	if !k.inFlight() {
 		return
 	}
-	c.gateOf(k).Done(k.parcel, wanted, now)
+	gateOf(c, k).Done(k.parcel, wanted, now)
 	k.parcel = flow.Parcel{}
 
 	if k.query {
@@ -197,7 +200,7 @@ func (c *Client) warnOfBacklog() {
 	c.mu.Lock()
 	var waited time.Duration
 	for line := range flow.Lines {
-		waited = max(waited, c.gates[line].LongestWait(c.now()))
+		waited = max(waited, gatesOf(c)[line].LongestWait(c.now()))
 	}
 	backlog := c.backlog
 	c.mu.Unlock()
