@@ -132,7 +132,8 @@ func (l *link) next() (k *call) {
 	}
 
 	if i := slices.IndexFunc(b.releases, func(k *call) bool { return !b.mustWait(k) }); i >= 0 {
-		k, b.releases = b.releases[i], slices.Delete(b.releases, i, i+1)
+		k = b.releases[i]
+		b.releases = slices.Delete(b.releases, i, i+1)
 	}
 	return k
 }

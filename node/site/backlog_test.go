@@ -137,3 +137,23 @@ func TestWritesToASiteRecoverFromALostQuorumWhileTheyKeepArriving(t *testing.T) 
 		require.NoError(t, cmp.Or(errs[rate*recovered:]...))
 	})
 }
+
+func TestAReleaseInAnotherSiteFollowsTheHeldWritesThatItGuards(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, remote := pair(f, site.Export{Write: []string{site.All}})
+		f.SetLink(fra.Cluster, nyc.Cluster, memnet.Rule{Delay: 20 * time.Millisecond})
+		hold := must(remote.Mutex("guard").Lock(t.Context()))(t)
+		guarded := kv.Guard(hold)
+
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		for range 4 { // more than the window takes
+			wg.Go(func() { _, _ = remote.KV("").Put(t.Context(), "k", make([]byte, 100<<10), guarded) })
+		}
+		time.Sleep(time.Millisecond)
+
+		require.NoError(t, hold.Unlock(within(t, 5*time.Second)))
+	})
+}
