@@ -45,6 +45,7 @@ var views = map[string]view{
 	"search":     (*dashboard).searchTasks,
 	"count":      (*dashboard).countTasks,
 	"errors":     (*dashboard).countErrors,
+	"unsearched": (*dashboard).countUnsearched,
 	"schedule":   (*dashboard).scheduleRuns,
 	"sagas":      (*dashboard).sagas,
 	"runs":       (*dashboard).sagaRuns,

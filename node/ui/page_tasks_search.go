@@ -87,21 +87,37 @@ func (d *dashboard) countTasks(ctx context.Context, r request) (any, error) {
 		return nil, err
 	}
 
-	t, err := d.tally(ctx, r, s)
+	t, err := d.tally(ctx, r, s, d.queues.Tally)
 	return inspect.Tally{Tasks: t.Tasks, Examined: t.Examined, Next: t.Next}, err
 }
 
-// countErrors counts the errors of the tasks in some states.
+// countUnsearched counts the finished tasks that a search by payload misses, because their payloads were not kept.
+func (d *dashboard) countUnsearched(ctx context.Context, r request) (any, error) {
+	s, err := d.searchOf(r)
+	if err != nil {
+		return nil, err
+	}
+	return d.tally(ctx, r, s, d.queues.Unsearched)
+}
+
+// countErrors counts the errors of the tasks in some states. With "failing" it leaves out the tasks whose last attempt
+// has not failed.
 func (d *dashboard) countErrors(ctx context.Context, r request) (any, error) {
 	if !r.readValues {
 		return nil, errTextsNeedValues
 	}
-	return d.tally(ctx, r, r.search())
+
+	s := r.search()
+	s.Failing = r.Has("failing")
+	return d.tally(ctx, r, s, d.queues.Tally)
 }
 
-func (d *dashboard) tally(ctx context.Context, r request, s inspect.Search) (inspect.Tally, error) {
+func (d *dashboard) tally(ctx context.Context, r request, s inspect.Search, count inspect.TallyFunc) (inspect.Tally, error) {
 	if err := d.needLeader(ctx, "tasks"); err != nil {
 		return inspect.Tally{}, err
 	}
-	return d.queues.Tally(ctx, r.Get("queue"), s)
+
+	t, err := count(ctx, r.Get("queue"), s)
+	t.Next = continuation(t.Next, t.Until)
+	return t, err
 }
