@@ -109,6 +109,7 @@ export declare class Task extends Lease {
 /** Calls the first of the agents' URLs, and the next one when that fails. */
 export declare class Client {
     #private;
+    _closedAt: number;
     _noMoreWork: AbortController;
     /** @type {Set<Session>} */
     _sessions: Set<Session>;
@@ -175,6 +176,7 @@ declare class Session {
     finish(task: Task, end: Message): Promise<void>;
     /**
      * Whether a handler has outlived its attempt, and also its timeout or the grace after a cancellation.
+     * A program that handles a signal itself closes the client, so that shortens the grace to the length of a drain.
      * @param {Task} task @param {number} cancelGraceMs
      */
     hasGivenUp(task: Task, cancelGraceMs: number): boolean;
