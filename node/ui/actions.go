@@ -136,9 +136,7 @@ func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args ar
 	}
 	timed, stop := ingress.Body(w, r)
 	defer stop()
-	body := json.NewDecoder(http.MaxBytesReader(w, timed, maxActionBytes))
-	body.DisallowUnknownFields()
-	if err := body.Decode(&args); err != nil {
+	if args, err = decodeArguments(json.NewDecoder(http.MaxBytesReader(w, timed, maxActionBytes))); err != nil {
 		return args, fmt.Errorf("%w: the body of the action: %v", consensus.ErrInvalid, err)
 	}
 	if args.Tasks.hasTexts() {

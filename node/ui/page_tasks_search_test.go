@@ -281,3 +281,34 @@ func TestAScheduleListsItsRunsNewestFirst(t *testing.T) {
 		require.Equal(t, http.StatusNotFound, c.get("schedule?queue=reports&name=weekly").Code)
 	})
 }
+
+func TestAPayloadSearchCountsTheTasksWithoutOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		settleOrders(t, n, "ok", "timeout", "ok")
+		c := newClient(t, n, Config{Authorize: AllowAll})
+
+		require.Equal(t, 2, searched[inspect.Tally](c, "unsearched?queue=orders", "payload=item").Tasks)
+		require.Zero(t, searched[inspect.Tally](c, "unsearched?queue=orders&state=dead", "payload=item").Tasks)
+		require.Equal(t, 1, searched[inspect.Tally](c, "errors?queue=orders&failing=1", "").Tasks)
+	})
+}
+
+func TestTheCursorOfACountCarriesItsEnd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		q, err := workqueue.Open[int](n, "orders", workqueue.Config{})
+		require.NoError(t, err)
+		c := newClient(t, n, Config{Authorize: AllowAll})
+
+		after := ""
+		for _, arriving := range []int{inspect.MaxPage + 1, inspect.MaxPage} {
+			_, err := q.SubmitSlice(t.Context(), make([]int, arriving))
+			require.NoError(t, err)
+			after = searched[inspect.Tally](c, "errors?queue=orders&after="+after, "").Next
+		}
+		require.Empty(t, after)
+	})
+}

@@ -44,7 +44,7 @@ or stepped down. With -o json each event is one line.`,
 			for {
 				select {
 				case e := <-events:
-					if err := a.printLine(e, "%s", e); err != nil {
+					if err := a.printLine(e, "%s", e); err != nil && !interrupted(ctx) {
 						return err
 					}
 				case <-ctx.Done():

@@ -226,6 +226,9 @@ func isTerminal(stream any) bool {
 // terminalSize returns the size of the terminal behind a standard stream, or 80 by 24 if the
 // terminal does not tell.
 func terminalSize(stream any) (columns, rows int, ok bool) {
+	if w, ok := stream.(*stoppableWriter); ok {
+		stream = w.stream
+	}
 	f, ok := stream.(*os.File)
 	if !ok {
 		return 0, 0, false

@@ -129,7 +129,7 @@ func queuesShowCommand(a *app) *cobra.Command {
 				workers.add(w.Node, w.Running, w.Wants)
 			}
 
-			return a.print(q, queuesTable(q.Queue), facts, workers, a.schedulesTable(q.Crons))
+			return a.printSchedules(q, q.Crons, queuesTable(q.Queue), facts, workers)
 		})),
 	}
 }

@@ -43,10 +43,35 @@ func (a *app) schedulesTable(all []inspect.Schedule) *table {
 		} else if s.Overdue {
 			state = cell{"overdue", red}
 		}
-		row := []any{s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, stateCell(s.LastRun.State)}
+		outcome := stateCell(s.LastRun.State)
+		if s.FailingRuns > 0 {
+			outcome = cell{countOf(s.FailingRuns, "run") + " failing", red}
+		}
+
+		row := []any{s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, outcome}
 		t.add(row[:len(columns)]...)
 	}
 	return t
+}
+
+// printSchedules is print for tables that end with that of the schedules. It then names those that are failing.
+func (a *app) printSchedules(value any, all []inspect.Schedule, before ...*table) error {
+	err := a.print(value, append(before, a.schedulesTable(all))...)
+	if err != nil || a.wantsJSON() {
+		return err
+	}
+
+	for _, s := range all {
+		why := "its last finished run is dead"
+		if s.FailingRuns > 0 {
+			why = countOf(s.FailingRuns, "run") + " unfinished after a failed attempt"
+		} else if s.LastRun.State != "dead" {
+			continue
+		}
+		a.note("Schedule %s of %s is failing (%s): see 'clatter schedules runs'.",
+			display.Quote(s.Name), display.Quote(s.Queue), why)
+	}
+	return nil
 }
 
 func schedulesListCommand(a *app, name string) *cobra.Command {
@@ -58,7 +83,7 @@ func schedulesListCommand(a *app, name string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.print(all, a.schedulesTable(all))
+			return a.printSchedules(all, all)
 		})),
 	}
 }

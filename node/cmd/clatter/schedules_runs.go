@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -62,7 +63,13 @@ func runsTable(runs []inspect.ScheduleRun, errs map[string]string) *table {
 		case "restored":
 			detail = "A backup was restored. Runs between the backup and the restore are not shown."
 		}
-		t.add(r.Tick, stateCell(r.State), task, detail)
+
+		state := stateCell(r.State)
+		if r.Failing {
+			state.color = yellow
+			detail = cmp.Or(detail, "Its last attempt has failed, or that of an earlier task with its order key.")
+		}
+		t.add(r.Tick, state, task, detail)
 	}
 	return t
 }

@@ -53,3 +53,25 @@ func TestAScheduleShowsItsRunsAndDoctorNotesAFailedOne(t *testing.T) {
 		require.Equal(p, 2, runs[2].Skipped)
 	})
 }
+
+func TestAScheduleWhoseTasksKeepFailingSaysSo(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		m := newMailRig(p)
+		payload := func(time.Time) string { return "digest" }
+		require.NoError(p, m.queue.Cron(p.Context(), "digest", workqueue.Every(10*time.Second), payload, workqueue.RunOnce,
+			workqueue.OrderKey("digest")))
+		m.attempt("another task", retries("other"))
+		time.Sleep(15 * time.Second)
+		require.Empty(p, m.exits(exitOK, "schedules", "list").stderr, "a run that only waits is not failing")
+
+		m.finish(retries("no pages"))
+		require.Regexp(p, `\n\S+ +retry +\S+ +no pages\n`, m.exits(exitOK, "schedules", "runs", "mail", "digest").stdout)
+		require.Contains(p, m.exits(exitOK, "queues", "show", "mail").stderr, `Schedule "digest" of "mail" is failing`)
+
+		// The failing run leaves the last ten, which all wait behind it.
+		time.Sleep(2 * time.Minute)
+		require.Contains(p, m.exits(exitOK, "schedules", "list", "-o=json").stdout, `"failing_runs": 10`)
+		require.Contains(p, m.exits(exitOK, "schedules", "list").stderr, "is failing (10 runs")
+		require.Contains(p, p.finding(m.pod, "schedule_failed").Action, "schedules runs mail digest'")
+	})
+}

@@ -72,10 +72,17 @@ func tasksListCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := a.print(page, tasksTable(page.Tasks, search.Payloads, history)); err != nil {
+		unsearched, err := a.countUnsearched(ctx, in, args[0], search)
+		if err != nil {
+			return err
+		}
+		if err := a.print(taskList{page, unsearched}, tasksTable(page.Tasks, search.Payloads, history)); err != nil {
 			return err
 		}
 
+		if !a.wantsJSON() {
+			a.noteUnsearched(unsearched)
+		}
 		if page.Next != "" && !a.wantsJSON() {
 			a.note("There may be more: add --from %s, or --limit 0 for all.", page.Next)
 		}
@@ -95,6 +102,12 @@ func tasksListCommand(a *app) *cobra.Command {
 	flags.IntVar(&search.Limit, "limit", 100, "at most this `number` of tasks; 0 is all")
 	completeWith(cmd, "state", slices.Concat(inspect.States, []string{allStates})...)
 	return cmd
+}
+
+// taskList is the output of "clatter tasks list".
+type taskList struct {
+	inspect.Page
+	Unsearched int `json:"unsearched,omitempty"` // see [inspect.Inspector.Unsearched]
 }
 
 // tasksTable lists tasks. With freedKeys, a task that has no other key shows the unique key that it had.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -23,14 +24,14 @@ func tasksRunCommand(a *app) *cobra.Command {
 		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask("scheduled"),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-		if len(args) == 2 && !filtersTasks(cmd) {
+		if len(args) == 2 && !filtersTasks(cmd.Flags()) {
 			return a.runOne(ctx, in, args[0], args[1])
 		}
 		if len(args) == 1 && len(s.States) == 0 && !cmd.Flags().Changed("state") {
 			s.States = []string{"scheduled"}
 		}
 		err := s.completeUnfinished(cmd, args[1:], "ready", "scheduled", "retry", "waiting")
-		if err == nil && len(s.IDs) == 0 {
+		if err == nil && (len(s.IDs) == 0 || s.byText()) {
 			err = a.confirmSweep(ctx, in, &s, "Run", args)
 		}
 		if err != nil {
@@ -69,7 +70,7 @@ func tasksCancelCommand(a *app) *cobra.Command {
 	}
 
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-		if len(args) == 2 && !filtersTasks(cmd) {
+		if len(args) == 2 && !filtersTasks(cmd.Flags()) {
 			return a.cancelOne(ctx, in, args[0], args[1], reason)
 		}
 
@@ -86,7 +87,6 @@ func tasksCancelCommand(a *app) *cobra.Command {
 	}))
 
 	s.addUnfinished(cmd, "all unfinished ones")
-	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	cmd.Flags().StringVar(&reason, "reason", operatorReason, "`text` that becomes the task's error")
 	return cmd
 }
@@ -131,6 +131,8 @@ func (s *taskSelection) add(cmd *cobra.Command) {
 	flags.StringVar((*string)(&s.Group), "group", "", "only the members of the group with this `ID`")
 	flags.DurationVar(&s.Older, "older-than", 0, "only tasks submitted at least this long ago")
 	flags.IntVar(&s.Limit, "limit", 0, "only this `number` of tasks, the oldest first")
+	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
+	markSelectors(cmd, "order-key", "key", "group", "older-than", "limit", "error", "payload")
 }
 
 func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
@@ -144,19 +146,20 @@ func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
 func (s *taskSelection) addUnfinished(cmd *cobra.Command, defaultStates string) {
 	s.add(cmd)
 	cmd.Flags().BoolVar(&s.all, "all", false, "every such task of the queue")
+	markSelectors(cmd, "all")
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default "+defaultStates+")")
 	completeWith(cmd, "state", inspect.States...)
 }
 
-func filtersTasks(cmd *cobra.Command) bool {
+func filtersTasks(flags *pflag.FlagSet) bool {
 	filters := []string{"state", "key", "order-key", "group", "older-than", "limit", "error", "payload"}
-	return slices.ContainsFunc(filters, cmd.Flags().Changed)
+	return slices.ContainsFunc(filters, flags.Changed)
 }
 
 // completeUnfinished is complete for a command that applies to some states only. It insists on a
 // selection, so that an empty shell variable in place of the IDs does not select the whole queue.
 func (s *taskSelection) completeUnfinished(cmd *cobra.Command, ids []string, states ...string) error {
-	if len(ids) == 0 && !s.all && !filtersTasks(cmd) {
+	if len(ids) == 0 && !s.all && !filtersTasks(cmd.Flags()) {
 		return usageErrorf("name the tasks by ID, select them with a flag such as --state, or use --all")
 	}
 	if err := rejectEmpty(cmd.Flags(), "state"); err != nil {
@@ -179,6 +182,15 @@ func (s *taskSelection) search(ids []string, limit int) inspect.Search {
 		States: s.States, IDs: ids, Key: s.Key, OrderKey: s.OrderKey, Group: string(s.Group), Older: s.Older,
 		Err: s.ErrContains, Payload: s.PayloadContains, Purgeable: s.purge, Limit: limit,
 	}
+}
+
+// describe names every filter in effect, for a question.
+func (s *taskSelection) describe(ids []string) string {
+	text := describeSearch(s.search(ids, 0))
+	if s.Limit > 0 {
+		text += fmt.Sprintf("; limit %d", s.Limit)
+	}
+	return text
 }
 
 // sweep changes the selected tasks and reports the result; see reportSweep.
@@ -327,8 +339,8 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 		return a.reportSweep(&s, "Redrove", args[0], n, obstacles, inspect.StaysDead)
 	}))
 	s.add(cmd)
-	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	cmd.Flags().BoolVar(&expired, "expired", false, "the tasks that missed their deadline, instead of those that failed")
+	markSelectors(cmd, "expired")
 	return cmd
 }
 
@@ -368,7 +380,6 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 	}))
 
 	s.add(cmd)
-	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default dead, or any with IDs)")
 	completeWith(cmd, "state", inspect.States...)
 	return cmd

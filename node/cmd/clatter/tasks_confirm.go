@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -40,8 +39,8 @@ func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSe
 	case more:
 		what = "at least " + what
 	}
-	if len(s.IDs) == 0 {
-		what += " (" + strings.Join(s.States, ", ") + ")"
+	if len(s.IDs) == 0 || filtersTasks(a.flags) {
+		what += " (" + s.describe(args[1:]) + ")"
 	}
 
 	except := ""
@@ -55,11 +54,17 @@ func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSe
 // s.confirmed. It does not ask if nothing matches.
 func (a *app) confirmMatches(ctx context.Context, in *inspect.Inspector, s *taskSelection, verb string, args []string) error {
 	search := s.search(args[1:], 0)
-	filter, queue := describeSearch(search), display.Quote(args[0])
+	filter, queue := s.describe(args[1:]), display.Quote(args[0])
 	tally, err := a.tallyTasks(ctx, in, args[0], search)
 	if err != nil {
 		return err
 	}
+	unsearched, err := a.countUnsearched(ctx, in, args[0], search)
+	if err != nil {
+		return err
+	}
+	a.noteUnsearched(unsearched)
+
 	matches := tally.Tasks
 	if matches == 0 {
 		a.note("No task of %s matches (%s).", queue, filter)

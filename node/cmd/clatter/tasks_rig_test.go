@@ -27,7 +27,10 @@ type mailRig struct {
 }
 
 func newMailRig(p *platform) *mailRig {
-	at := p.ready(p.deploy(1, node.Config{Dir: "/data"})...)[0]
+	return mailRigOn(p, p.ready(p.deploy(1, node.Config{Dir: "/data"})...)[0])
+}
+
+func mailRigOn(p *platform, at *pod) *mailRig {
 	q, err := workqueue.Open[string](at.Node, "mail", workqueue.Config{})
 	require.NoError(p, err)
 	return &mailRig{p, at, q}

@@ -68,7 +68,7 @@ func (a *app) searchTasks(ctx context.Context, in *inspect.Inspector, queue stri
 		page, err := in.Tasks(ctx, queue, s)
 
 		all.Tasks = append(all.Tasks, page.Tasks...)
-		all.Next, s.From = page.Next, page.Next
+		all.Next, s.From, s.Until = page.Next, page.Next, page.Until
 		full := limit > 0 && len(all.Tasks) == limit
 		return page.Examined, page.Next != "" && !full, err
 	})
@@ -77,11 +77,32 @@ func (a *app) searchTasks(ctx context.Context, in *inspect.Inspector, queue stri
 
 // tallyTasks counts all tasks that s selects, and their errors.
 func (a *app) tallyTasks(ctx context.Context, in *inspect.Inspector, queue string, s inspect.Search) (inspect.Tally, error) {
+	return a.tallyWith(ctx, in, queue, s, in.Tally)
+}
+
+// countUnsearched counts the tasks of the whole queue that a search by payload misses, because they have none.
+func (a *app) countUnsearched(ctx context.Context, in *inspect.Inspector, queue string, s inspect.Search) (int, error) {
+	s.From = ""
+	all, err := a.tallyWith(ctx, in, queue, s, in.Unsearched)
+	return all.Tasks, err
+}
+
+func (a *app) noteUnsearched(tasks int) {
+	if tasks > 0 {
+		a.note("Could not search %s, whose payloads were not kept. To keep those of later tasks, "+
+			"set KeepPayloads in the queue's workqueue.Config.", countOf(tasks, "finished task"))
+	}
+}
+
+// tallyWith adds up all parts of a count.
+func (a *app) tallyWith(ctx context.Context, in *inspect.Inspector, queue string, s inspect.Search,
+	count inspect.TallyFunc,
+) (inspect.Tally, error) {
 	var all inspect.Tally
 	err := a.scanQueue(ctx, in, queue, "Counting", scanPartWait, func(ctx context.Context) (int, bool, error) {
-		part, err := in.Tally(ctx, queue, s)
+		part, err := count(ctx, queue, s)
 		all.Add(part)
-		s.From = part.Next
+		s.From, s.Until = part.Next, part.Until
 		return part.Examined, part.Next != "", err
 	})
 	return all, err

@@ -47,7 +47,11 @@ A terminal is redrawn in place. Otherwise the frames follow each other, and with
 				if err != nil {
 					return err
 				}
-				if err := a.showFrame(newTopFrame(a.conn.cluster, before, now), shown == 1); err != nil || shown == count {
+				err = a.showFrame(newTopFrame(a.conn.cluster, before, now), shown == 1)
+				if interrupted(ctx) {
+					return nil
+				}
+				if err != nil || shown == count {
 					return err
 				}
 				before = now

@@ -3,8 +3,6 @@ package inspect
 import (
 	"slices"
 	"strings"
-
-	"github.com/clatter-go/clatter/internal/command"
 )
 
 // FailingStates are the states in which a task can be whose last attempt has failed.
@@ -21,11 +19,11 @@ func (t *Task) failing() bool {
 	}
 
 	last, failed := t.lastFailure()
-	if !failed { // it may still have an error, such as that of a payload which no worker can decode
-		return t.Err != "" && t.Err != command.InterruptedText
+	if !failed { // a payload that no worker can decode causes an error, but no attempt
+		return t.Err != ""
 	}
 
-	// A task keeps its error when a later attempt snoozes without one.
+	// A task keeps its error when a later attempt snoozes.
 	snoozed := t.State == "scheduled" && t.Started.After(last.At) && (t.Err == "" || strings.HasPrefix(t.Err, last.Err))
 	return !snoozed
 }
