@@ -2,6 +2,8 @@ package saga_test
 
 import (
 	"context"
+	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -182,4 +184,54 @@ func handleFor[T any](t *testing.T, s *saga.Saga[T], d time.Duration) {
 	stop := handle(t, s, 1)
 	time.Sleep(d)
 	stop()
+}
+
+// Every node keeps its name, so the run's last worker still seems to be there.
+func TestARollbackOnAllNodesDoesNotWaitForStuckAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		deploy := func(letters string) (s *saga.Saga[string], stops []func()) {
+			for i := range 3 {
+				steps := new(script).steps(letters)
+				steps[len(steps)-1].Signal = saga.SignalRequired
+				s = open(t, c.Node(i), steps...)
+				stops = append(stops, handle(t, s, 1+4*i))
+			}
+			return s, stops
+		}
+
+		newer, stops := deploy("anw")
+		for i := range 20 {
+			require.NoError(t, newer.Start(t.Context(), fmt.Sprint(i), ""))
+		}
+		time.Sleep(time.Second)
+		for _, stop := range stops {
+			stop()
+		}
+
+		older, _ := deploy("aw")
+		for i := range 20 {
+			began := time.Now()
+			require.NoError(t, older.Signal(t.Context(), fmt.Sprint(i), "w", ""))
+			require.Equal(t, "anw", wait(t, older, fmt.Sprint(i)).State)
+			require.Less(t, time.Since(began), 10*time.Second)
+		}
+	})
+}
+
+// salted has another encoding each time.
+type salted struct{}
+
+func (salted) MarshalBinary() ([]byte, error) { return []byte(rand.Text()), nil }
+func (*salted) UnmarshalBinary([]byte) error  { return nil }
+
+func TestAnEncodingThatVariesDoesNotDelayARollback(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		last := saga.Step[salted]{Name: "last", Delay: 5 * time.Second}
+		newer := open(t, n, saga.Step[salted]{Name: "first", Do: nothing[salted]}, last)
+		require.NoError(t, newer.Start(t.Context(), "o1", salted{}))
+		handleFor(t, newer, time.Second)
+
+		require.Equal(t, saga.Done, wait(t, serve(t, n, last), "o1").Status)
+	})
 }

@@ -1,0 +1,58 @@
+package wire
+
+import (
+	"bytes"
+
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
+)
+
+// Covers reports whether whole has every map key, array element, string and extension of part, at any depth.
+// It ignores the order of keys, and the values of numbers and booleans. Both must have passed [Check].
+func Covers(whole, part []byte) bool {
+	switch code := part[0]; {
+	case isMap(code):
+		return coversEntries(elementsOf(whole, isMap), elementsOf(part, isMap))
+	case isArray(code):
+		return coversElements(elementsOf(whole, isArray), elementsOf(part, isArray))
+	case msgpcode.IsString(code), msgpcode.IsBin(code), msgpcode.IsExt(code):
+		return bytes.Equal(content(whole), content(part))
+	}
+	return true
+}
+
+func coversEntries(whole, part [][]byte) bool {
+	values := make(map[string][]byte, len(whole)/2)
+	for i := 0; i < len(whole); i += 2 {
+		values[string(whole[i])] = whole[i+1]
+	}
+
+	for i := 0; i < len(part); i += 2 {
+		if value, ok := values[string(part[i])]; !ok || !Covers(value, part[i+1]) {
+			return false
+		}
+	}
+	return true
+}
+
+func coversElements(whole, part [][]byte) bool {
+	for i, element := range part {
+		if i == len(whole) || !Covers(whole[i], element) {
+			return false
+		}
+	}
+	return true
+}
+
+// elementsOf returns the elements of an array, or the keys and values of a map in turn. It returns nil
+// unless the first byte of b is of that kind.
+func elementsOf(b []byte, isKind func(byte) bool) (elements [][]byte) {
+	if !isKind(b[0]) {
+		return nil
+	}
+
+	w := walk{rest: b, budget: MaxElements}
+	for _, count := w.next(); count > 0; count-- {
+		elements = append(elements, w.take())
+	}
+	return elements
+}
