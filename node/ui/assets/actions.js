@@ -18,9 +18,12 @@ function say(text, tone) {
   hideToast = setTimeout(() => patch(toast), tone === 'bad' ? 15_000 : 5000);
 }
 
-async function perform(name, args, then) {
+async function perform(name, args, {objection, then}) {
   say('Working…');
   try {
+    const problem = await objection?.().catch(err => `Nothing was changed: ${err.message}`);
+    if (problem) throw Object.assign(new Error(problem), {status: 409});
+
     say((await post(name, args)).message, 'good');
     then?.();
   } catch (err) {
@@ -30,7 +33,7 @@ async function perform(name, args, then) {
   state.refresh();
 }
 
-function confirm(label, name, args, {title, text, details, danger, reason, type, then, fields = []}) {
+function confirm(label, name, args, {title, text, details, danger, reason, type, objection, then, fields = []}) {
   const submit = e => {
     e.preventDefault();
     const form = e.target.elements;
@@ -41,7 +44,7 @@ function confirm(label, name, args, {title, text, details, danger, reason, type,
     }
     dialog.close();
     const entered = Object.fromEntries(fields.map(([field]) => [field, form[field].value]));
-    perform(name, {...args, ...entered, ...reason && {reason: form.reason.value}}, then);
+    perform(name, {...args, ...entered, ...reason && {reason: form.reason.value}}, {objection, then});
   };
   patch(dialog); // forget what was typed the last time
   patch(dialog, h('form', {onsubmit: submit},
@@ -58,10 +61,11 @@ function confirm(label, name, args, {title, text, details, danger, reason, type,
 // action returns a button, or nothing if the user may not operate. With a title in the options it
 // asks first; "reason" adds a field for one, and "type" is a name that the user must type. "fields"
 // asks for further arguments, each [name, caption, placeholder]. "details" are [term, description] pairs
-// that the dialog lists, and "disabled" disables the button.
+// that the dialog lists, and "disabled" disables the button. "objection" is called just before the
+// request, and prevents it by resolving to a message.
 export function action(label, name, args, options = {}) {
   return state.status.operate && h('button', {
     key: name, type: 'button', 'data-action': name, class: options.danger && 'danger', disabled: !state.status.quorum || options.disabled,
-    onclick: () => options.title ? confirm(label, name, args, options) : perform(name, args, options.then),
+    onclick: () => options.title ? confirm(label, name, args, options) : perform(name, args, options),
   }, label);
 }

@@ -1,7 +1,13 @@
 // Requests to the handler. Paths are relative to this file, so they work below any prefix.
 
+/**
+ * queryString leaves out empty parameters, and repeats one whose value is an array.
+ * @param {Object} [params]
+ * @returns {string}
+ */
 export function queryString(params) {
-  const query = new URLSearchParams(Object.entries(params ?? {}).filter(([, v]) => v != null && v !== '' && v !== false)).toString();
+  const pairs = Object.entries(params ?? {}).flatMap(([name, value]) => [value].flat().map(v => [name, v]));
+  const query = new URLSearchParams(pairs.filter(([, v]) => v != null && v !== '' && v !== false)).toString();
   return query && '?' + query;
 }
 

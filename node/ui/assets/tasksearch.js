@@ -23,9 +23,26 @@ import {hrefWith, route, state} from './state.js';
  * @property {boolean} [trimmed] the key was typed with spaces around it
  * @property {Scan} [counting] counts the matches, if one page does not hold them all
  * @property {number} [matches] set only once all are counted
+ * @property {boolean} [onePage] the listing has gone through the whole queue
+ * @property {Scan} [auditing] counts the finished tasks whose payloads could not be searched
+ * @property {number} [unsearched] set only once all those are counted
  */
 
 const PAGE_ROWS = 25;
+
+const UNFINISHED = ['ready', 'running', 'scheduled', 'retry', 'waiting'];
+
+/**
+ * The tabs that span several states. Counted errors link to them, because a failing task keeps changing its state.
+ * @type {Map<string, {label: string, states: string[]}>}
+ */
+export const stateGroups = new Map([
+  ['unfinished', {label: 'Unfinished', states: UNFINISHED}],
+  ['unresolved', {label: 'Dead or unfinished', states: ['dead', ...UNFINISHED]}],
+]);
+
+/** @type {(tab?: string) => string[]|string|undefined} */
+export const statesOf = tab => stateGroups.get(tab)?.states ?? tab;
 
 /** @type {Search|null} */
 let search = null;
@@ -50,6 +67,7 @@ export const sameFilter = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 export function forgetSearch() {
   search?.listing.cancel();
   search?.counting?.cancel();
+  search?.auditing?.cancel();
   search = null;
 }
 
@@ -76,14 +94,14 @@ export function searchFor(params) {
   if (search.page !== page) {
     const s = search;
     s.listing?.cancel();
-    Object.assign(s, {page, found: [], current: new Map(), next: undefined});
+    Object.assign(s, {page, found: [], current: new Map(), next: undefined, onePage: false});
     s.listing = new Scan(scan => list(s, scan, order, after));
   }
   return search;
 }
 
 /**
- * list finds one page of rows, and then has the matches counted.
+ * list finds one page of rows, and then has the matches and the tasks without payloads counted.
  * @param {Search} s
  * @param {Scan} scan
  * @param {string} order
@@ -102,9 +120,13 @@ async function list(s, scan, order, after) {
     await findRows(s, scan, order, after);
   }
 
-  if (s.counting) return;
-  if (!after && !s.next) s.matches = s.found.length;
-  else s.counting = new Scan(counting => countMatches(s, counting));
+  s.onePage = !after && !s.next;
+  if (s.onePage) s.matches = s.found.length;
+  else s.counting ??= new Scan(async counting => { s.matches = await countTasks('count', s.filter, counting); });
+
+  if (s.filter.texts.payload && !s.byID) {
+    s.auditing ??= new Scan(async auditing => { s.unsearched = await countTasks('unsearched', s.filter, auditing); });
+  }
 }
 
 /**
@@ -116,7 +138,8 @@ async function list(s, scan, order, after) {
 async function findRows(s, scan, order, after) {
   const {queue, state: tab, texts} = s.filter;
   do {
-    const part = await scan.part('search', {queue, state: tab, order, after, limit: PAGE_ROWS - s.found.length}, texts);
+    const limit = PAGE_ROWS - s.found.length;
+    const part = await scan.part('search', {queue, state: statesOf(tab), order, after, limit}, texts);
     s.found.push(...part.rows ?? []);
     s.byID = part.by_id;
     s.next = after = part.next;
@@ -124,25 +147,42 @@ async function findRows(s, scan, order, after) {
 }
 
 /**
- * @param {Search} s
+ * @param {'count'|'unsearched'} view
+ * @param {Filter} filter
  * @param {Scan} scan
+ * @returns {Promise<number>}
  */
-async function countMatches(s, scan) {
-  const {queue, state: tab, texts} = s.filter;
-  let matches = 0, after;
+async function countTasks(view, {queue, state: tab, texts}, scan) {
+  let tasks = 0, after;
   do {
-    const part = await scan.part('count', {queue, state: tab, after}, texts);
-    matches += part.tasks;
+    const part = await scan.part(view, {queue, state: statesOf(tab), after}, texts);
+    tasks += part.tasks;
     after = part.next;
   } while (after);
-  s.matches = matches;
+  return tasks;
+}
+
+/**
+ * matchesOthers searches again, and reports whether it finds a task that is not among the given ones.
+ * @param {Filter} filter
+ * @param {string[]} ids
+ * @returns {Promise<boolean>}
+ */
+export async function matchesOthers({queue, state: tab, texts}, ids) {
+  let after;
+  do {
+    const part = await getPart('search', {queue, state: statesOf(tab), after}, texts);
+    if (part.rows?.some(t => !ids.includes(t.id))) return true;
+    after = part.next;
+  } while (after);
+  return false;
 }
 
 /** refreshRows reads the tasks that the search has found again, by their IDs. After a failure they stay as they are. */
 export async function refreshRows() {
   if (!search?.found.length) return;
   const {filter: {queue, state: tab, texts}, current} = search, ids = search.found.map(t => t.id);
-  const part = await getPart('search', {queue, state: tab, ids: ids.join()}, texts).catch(() => null);
+  const part = await getPart('search', {queue, state: statesOf(tab), ids: ids.join()}, texts).catch(() => null);
   if (!part) return;
 
   // Large payloads can end the answer early, and it then says nothing about the other tasks.

@@ -229,7 +229,7 @@ func (o *onCall) whatIsFailing(t *testing.T, b *tab) {
 	b.see(errorRows+":nth-child(3)", "Too Many Requests010")
 
 	b.click(errorRows+" a", "Too Many Requests")
-	b.see(".tabs [aria-current]", "Retry")
+	b.see(".tabs [aria-current]", "Unfinished")
 	b.see("main button", "Cancel 10 matching")
 
 	b.click(errorRows+" a", "connection refused")

@@ -7,7 +7,7 @@ import {queueCharts} from '../queuecharts.js';
 import {href, state} from '../state.js';
 import {errorCard} from '../taskerrors.js';
 import {taskList} from '../tasklist.js';
-import {filterOf, hasTexts, refreshRows} from '../tasksearch.js';
+import {filterOf, hasTexts, refreshRows, statesOf} from '../tasksearch.js';
 import {actionColumn, badge, card, facts, muted, nodeChip, number, stats, table, when} from '../widgets.js';
 import {pauseOrResume, scheduleTable} from './queues.js';
 import {groupProgress, sagaOf, taskActions} from './task.js';
@@ -81,7 +81,8 @@ async function loadTasks(q, params) {
 
   // A list of a state that no task has would read the whole queue.
   if (q.volatile || q[filter.state] === 0) return {filter};
-  return {filter, ...await get('tasks', {queue: q.name, state: filter.state, after, order}).catch(error => ({error}))};
+  const request = {queue: q.name, state: statesOf(filter.state), after, order};
+  return {filter, ...await get('tasks', request).catch(error => ({error}))};
 }
 
 function stealCard() {

@@ -24,12 +24,21 @@ function scheduleActions(s) {
 /** @type {(s: {queue: string, name: string}) => string} */
 const runsOf = s => href('schedule', {queue: s.queue, name: s.name});
 
+/**
+ * lastOutcome shows the runs that are failing, or else the last one that has ended. A task can retry for days.
+ * @param {Object} s a schedule
+ */
+function lastOutcome(s) {
+  if (s.failing_runs > 0) return h('a', {href: runsOf(s)}, badge(`${plural(s.failing_runs, 'run')} failing`, 'bad'));
+  return s.last_run ? h('a', {href: runsOf(s)}, stateBadge(s.last_run.state), ' ', when(s.last_run.tick)) : muted('–');
+}
+
 export const scheduleTable = (schedules, withQueue) => table(schedules, [
   ['Name', s => h('a.name', {href: runsOf(s), title: 'Show the last runs'}, s.name)],
   withQueue && ['Queue', s => h('a', {href: href('queue', {name: s.queue})}, s.queue)],
   ['Schedule', s => mono(s.schedule)],
   ['Last tick', s => when(s.last_tick)],
-  ['Last outcome', s => s.last_run ? h('a', {href: runsOf(s)}, stateBadge(s.last_run.state), ' ', when(s.last_run.tick)) : muted('–')],
+  ['Last outcome', lastOutcome],
   ['Next tick', s => s.paused ? badge('paused', 'warn') : s.overdue ? badge('overdue', 'bad') : when(s.next_tick)],
   actionColumn(scheduleActions),
 ], {key: s => `${s.queue}\n${s.name}`, none: 'No schedules.'});

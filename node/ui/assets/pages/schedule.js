@@ -2,7 +2,7 @@ import {get} from '../api.js';
 import {h} from '../dom.js';
 import {clock, plural} from '../format.js';
 import {href} from '../state.js';
-import {card, muted, table, when} from '../widgets.js';
+import {badge, card, muted, table, when} from '../widgets.js';
 import {stateBadge} from './task.js';
 
 /**
@@ -26,7 +26,7 @@ export default {
     ],
   }, table(rows, [
     ['Tick', run => [clock(run.tick), ' ', h('span.note', when(run.tick))]],
-    ['Outcome', run => stateBadge(run.state)],
+    ['Outcome', run => [stateBadge(run.state), run.failing && [' ', badge('failing', 'bad')]]],
     ['Task', run => taskOf(queue, run), 'wide'],
   ], {none: 'No run has been recorded yet.'})),
 };
