@@ -1,13 +1,11 @@
 package wire
 
 import (
-	"bytes"
-
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// Covers reports whether whole has every map key, array element, string and extension of part, at any depth.
-// It ignores the order of keys, and the values of numbers and booleans. Both must have passed [Check].
+// Covers reports whether whole has every map key and array element of part, at any depth. Of strings, bytes and
+// extensions, which may hold a type's own encoding, it compares only the size. Both must have passed [Check].
 func Covers(whole, part []byte) bool {
 	switch code := part[0]; {
 	case isMap(code):
@@ -15,7 +13,7 @@ func Covers(whole, part []byte) bool {
 	case isArray(code):
 		return coversElements(elementsOf(whole, isArray), elementsOf(part, isArray))
 	case msgpcode.IsString(code), msgpcode.IsBin(code), msgpcode.IsExt(code):
-		return bytes.Equal(content(whole), content(part))
+		return len(content(whole)) >= len(content(part))
 	}
 	return true
 }

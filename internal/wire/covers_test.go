@@ -21,9 +21,9 @@ func TestCoversFindsWhatAnEncodingHasLost(t *testing.T) {
 		"a zero is lost":   {object{"a": 1, "longer": 1}, object{"a": 1, "b": false}, false},
 		"a nested key":     {[]any{object{"a": 1}}, []any{object{"a": 1, "b": 0}}, false},
 		"an element":       {[]int{1}, []int{1, 0}, false},
-		"other bytes":      {[]byte{1, 0}, []byte{1, 1}, false},
+		"other bytes":      {[]byte{1, 0, 0}, []byte{1, 1}, true},
+		"fewer bytes":      {[]byte{1}, []byte{1, 1}, false},
 		"an array for map": {[]string{"a", "b"}, object{"a": "b"}, false},
-		"a map for text":   {object{"a": 1}, "a", false},
 	} {
 		whole, err := Marshal(c.whole)
 		require.NoError(t, err)

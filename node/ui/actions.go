@@ -136,7 +136,9 @@ func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args ar
 	}
 	timed, stop := ingress.Body(w, r)
 	defer stop()
-	if args, err = decodeArguments(json.NewDecoder(http.MaxBytesReader(w, timed, maxActionBytes))); err != nil {
+	body := json.NewDecoder(http.MaxBytesReader(w, timed, maxActionBytes))
+	body.DisallowUnknownFields()
+	if err := body.Decode(&args); err != nil {
 		return args, fmt.Errorf("%w: the body of the action: %v", consensus.ErrInvalid, err)
 	}
 	if args.Tasks.hasTexts() {

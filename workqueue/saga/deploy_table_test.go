@@ -54,6 +54,7 @@ var (
 		"more, own encoding":    playDeploy[ownState[verdictState], ownState[baseState]](ownState[verdictState]{}),
 		"more, omitted zero":    playDeploy[omittingState, baseState](omittingState{}),
 		"same, own encoding":    playDeploy[ownState[baseState], ownState[baseState]](ownState[baseState]{}),
+		"fewer, own encoding":   playDeploy[ownState[baseState], ownState[verdictState]](ownState[baseState]{}),
 		"renamed":               playDeploy[feeState, verdictState](feeState{Fee: new(1)}),
 	}
 )
@@ -62,7 +63,7 @@ func (c deployCell) want() string {
 	var (
 		erases     = c.fields == "renamed" || (strings.HasPrefix(c.fields, "more") && c.fields != "more, omitted zero")
 		otherWorks = c.deploy == "add" || c.deploy == "add, older starts"
-		wasThere   = c.deploy == "add" || c.deploy == "add, newer is down"
+		mayBeOlder = c.deploy == "add, newer is down" && (c.fields == "more" || c.fields == "renamed")
 		reversible = c.position == "past" || c.position == "aborted past"
 	)
 	switch {
@@ -70,7 +71,7 @@ func (c deployCell) want() string {
 		return taken
 	case c.position == "before", reversible && c.undo:
 		return needed
-	case reversible && (erases || otherWorks), erases && (otherWorks || wasThere):
+	case reversible && (erases || otherWorks), erases && (otherWorks || mayBeOlder):
 		return left
 	}
 	return taken
@@ -130,6 +131,8 @@ func playDeploy[Run, Worker any](input Run) func(*testing.T, deployCell, [2]*nod
 		time.Sleep(5 * time.Second)
 
 		if c.deploy == "add" || c.deploy == "add, older starts" {
+			stopFirst() // any worker with the step counts, not only the run's last one
+			defer first.handle(ctx)()
 			assert.NoError(t, first.Start(ctx, busyRun, input)) // it occupies that worker
 			time.Sleep(time.Second)
 		} else {

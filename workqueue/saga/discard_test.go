@@ -83,7 +83,8 @@ func TestDiscardDeletesOnlyRunsThatCannotContinue(t *testing.T) {
 			require.ErrorIs(t, in.Discard(ctx, "orders", id), saga.ErrNotFound)
 		}
 		for e, err := range n.KV(saga.Prefix).Scan(ctx, "") {
-			t.Errorf("left %q, %v", e.Key, err)
+			require.NoError(t, err)
+			require.Contains(t, e.Key, "/workers/", "a key of a run is left")
 		}
 		require.Equal(t, []string{"a", "F", "F"}, sc.calls())
 

@@ -144,10 +144,29 @@ func (in *Inspector) names(ctx context.Context, p Page) (names []string, next st
 		}
 	}
 	slices.Sort(names)
-	if len(names) > limit {
-		return names[:limit], names[limit-1], nil
+
+	var page []string
+	for _, name := range names {
+		switch has, err := in.hasRuns(ctx, name); {
+		case err != nil:
+			return nil, "", err
+		case has && len(page) == limit:
+			return page, page[limit-1], nil
+		case has:
+			page = append(page, name)
+		}
 	}
-	return names, "", nil
+	return page, "", nil
+}
+
+// hasRuns reports whether a saga has other keys than those of its workers.
+func (in *Inspector) hasRuns(ctx context.Context, name string) (bool, error) {
+	for e, err := range in.host.KV(Prefix+escapeName.Replace(name)+"/").Children(ctx, "") {
+		if err != nil || e.Key != workersDir {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 func (in *Inspector) describe(ctx context.Context, name string) (info Info, used bool, err error) {

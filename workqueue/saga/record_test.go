@@ -12,10 +12,10 @@ func TestStuckAfterDoesNotDependOnTheWorkersClocks(t *testing.T) {
 		var r record
 		var took time.Duration
 		start := time.Now()
-		r.block("no such step", start, 0, time.Hour)
+		r.block("no such step", start, time.Hour)
 		for i := 0; !r.Stuck; i++ {
 			took += blockedPause * 3 / 4
-			r.block("no such step", start.Add(took+offsets[i%len(offsets)]), 0, time.Hour)
+			r.block("no such step", start.Add(took+offsets[i%len(offsets)]), time.Hour)
 		}
 		assert.InDelta(t, 60, took.Minutes(), 1, name)
 	}

@@ -20,16 +20,16 @@ func TestRunsThatWaitForAnotherWorkerDoNotDelayOthers(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const waiting, stuckAfter = 400, 4 * time.Minute
+		const waiting = 400
 		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: 10 * time.Millisecond}))
 		n := c.Node((c.Index(c.WaitLeader(t.Context())) + 1) % 3)
 		var sc script
-		older, err := saga.Open(n, "orders", saga.Config{StuckAfter: stuckAfter}, sc.steps("ab")...)
+		older, err := saga.Open(n, "orders", saga.Config{}, sc.steps("ab")...)
 		require.NoError(t, err)
-		handle(t, older, 1)
+		stop := handle(t, older, 2)
 
 		slowest := func(prefix string) (slowest time.Duration) {
-			for i := range 20 {
+			for i := range 10 {
 				began := time.Now()
 				execute(t, older, fmt.Sprint(prefix, i), "")
 				slowest = max(slowest, time.Since(began))
@@ -49,10 +49,9 @@ func TestRunsThatWaitForAnotherWorkerDoNotDelayOthers(t *testing.T) {
 		execute(t, older, "behind them", "") // a worker has to look at each once, to learn that it must wait
 		require.Less(t, slowest("beside"), 2*alone)
 
-		// The longer pauses count in full.
-		time.Sleep(stuckAfter + 3*time.Minute)
-		info, err := saga.Inspect(n).Saga(t.Context(), "orders")
-		require.NoError(t, err)
-		require.Zero(t, info.Active)
+		stop()
+		handle(t, newer, 64)
+		time.Sleep(5 * time.Second)
+		require.Empty(t, unfinished(t, newer), "a worker with the step gets them at once")
 	})
 }

@@ -114,7 +114,7 @@ func TestAnOperatorSkipsCallsAndForcesAnUndo(t *testing.T) {
 		time.Sleep(7 * time.Second)
 		for e, err := range n.KV(saga.Prefix).Scan(ctx, "") {
 			require.NoError(t, err)
-			t.Errorf("the key %q is left", e.Key)
+			require.Contains(t, e.Key, "/workers/", "a key of the run is left")
 		}
 	})
 }

@@ -3,7 +3,6 @@ package saga_test
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -186,36 +185,33 @@ func handleFor[T any](t *testing.T, s *saga.Saga[T], d time.Duration) {
 	stop()
 }
 
-// Every node keeps its name, so the run's last worker still seems to be there.
-func TestARollbackOnAllNodesDoesNotWaitForStuckAfter(t *testing.T) {
+func TestAWorkerAnnouncesItsStepsWhileItHandlesTheSaga(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
-		deploy := func(letters string) (s *saga.Saga[string], stops []func()) {
-			for i := range 3 {
-				steps := new(script).steps(letters)
-				steps[len(steps)-1].Signal = saga.SignalRequired
-				s = open(t, c.Node(i), steps...)
-				stops = append(stops, handle(t, s, 1+4*i))
+		announced := func() (count int) {
+			time.Sleep(time.Second)
+			for _, err := range c.Node(0).KV(saga.Prefix).Scan(t.Context(), "") {
+				require.NoError(t, err)
+				count++
 			}
-			return s, stops
+			return count
 		}
 
-		newer, stops := deploy("anw")
-		for i := range 20 {
-			require.NoError(t, newer.Start(t.Context(), fmt.Sprint(i), ""))
-		}
-		time.Sleep(time.Second)
-		for _, stop := range stops {
-			stop()
-		}
+		stop := handle(t, open(t, c.Node(1), new(script).steps("a")...), 1)
+		require.Equal(t, 1, announced())
+		sagas, _, err := saga.Inspect(c.Node(0)).Sagas(t.Context(), saga.Page{})
+		require.NoError(t, err)
+		require.Empty(t, sagas, "it has no runs")
 
-		older, _ := deploy("aw")
-		for i := range 20 {
-			began := time.Now()
-			require.NoError(t, older.Signal(t.Context(), fmt.Sprint(i), "w", ""))
-			require.Equal(t, "anw", wait(t, older, fmt.Sprint(i)).State)
-			require.Less(t, time.Since(began), 10*time.Second)
-		}
+		c.Isolate(1)
+		time.Sleep(30 * time.Second)
+		require.Zero(t, announced())
+		c.Heal()
+		time.Sleep(10 * time.Second)
+		require.Equal(t, 1, announced())
+
+		stop()
+		require.Zero(t, announced())
 	})
 }
 

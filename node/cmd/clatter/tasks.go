@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
@@ -72,21 +73,28 @@ func tasksListCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		unsearched, err := a.countUnsearched(ctx, in, args[0], search)
-		if err != nil {
-			return err
+
+		// The count can take much longer than the search, so a table does not wait for it, and its failure loses nothing.
+		unsearched := func() int {
+			count, err := a.countUnsearched(ctx, in, args[0], search)
+			if err != nil {
+				a.note("The finished tasks without a payload could not be counted: %v", display.Error(err))
+			}
+			return count
 		}
-		if err := a.print(taskList{page, unsearched}, tasksTable(page.Tasks, search.Payloads, history)); err != nil {
+		list := taskList{Page: page}
+		if a.wantsJSON() {
+			list.Unsearched = unsearched()
+		}
+		if err := a.print(list, tasksTable(page.Tasks, search.Payloads, history)); err != nil || a.wantsJSON() {
 			return err
 		}
 
-		if !a.wantsJSON() {
-			a.noteUnsearched(unsearched)
-		}
-		if page.Next != "" && !a.wantsJSON() {
+		if page.Next != "" {
 			a.note("There may be more: add --from %s, or --limit 0 for all.", page.Next)
 		}
-		if search.Key != "" && len(search.States) == 0 && !a.wantsJSON() {
+		a.noteUnsearched(unsearched())
+		if search.Key != "" && len(search.States) == 0 {
 			return a.noteFinishedMatches(ctx, in, args[0], search, page.Tasks)
 		}
 		return nil
