@@ -1,0 +1,71 @@
+package executor
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// nearTrip is the time of a request for tasks below which the usual prefetch covers it.
+	nearTrip = 10 * time.Millisecond
+	// lightBytes of tasks may arrive during a request without making it much slower, even on a narrow link.
+	lightBytes = 32 << 10
+)
+
+// distance estimates how many jobs a node needs in reserve, because its requests for more take a round trip.
+type distance struct {
+	trip     atomic.Int64 // ns that a request takes if it waits behind no tasks
+	finished atomic.Int64 // attempts since counted
+	rate     atomic.Int64 // attempts a second, recently
+
+	mu       sync.Mutex // guards what follows, and the writes of trip and rate
+	previous time.Duration
+	counted  time.Time
+}
+
+// NoteRequest records how long a request for tasks took, and how many bytes of tasks arrived meanwhile.
+func (x *Executor) NoteRequest(took time.Duration, bytes int) {
+	d := &x.distance
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	// Only two light requests in a row raise the estimate. One slow request may have met an election, and
+	// a heavy one may have waited for a full link, which more claims would only fill further.
+	trip := time.Duration(d.trip.Load())
+	switch {
+	case d.counted.IsZero():
+		trip, d.previous, d.counted = took, took, time.Now()
+	case bytes <= lightBytes:
+		trip, d.previous = min(took, d.previous), took
+	default:
+		trip = min(took, trip)
+	}
+	d.trip.Store(int64(trip))
+
+	if elapsed := time.Since(d.counted); elapsed >= max(trip, nearTrip) {
+		rate := int64(float64(d.finished.Swap(0)) / elapsed.Seconds())
+		d.rate.Store(max(rate, d.rate.Load()*3/4))
+		d.counted = time.Now()
+	}
+}
+
+// isDistant reports whether the node should keep jobs in reserve for the time of its requests.
+func (x *Executor) isDistant() bool {
+	return time.Duration(x.distance.trip.Load()) >= nearTrip && !x.Options.AtMostOnce // a crash would lose the jobs that wait, too
+}
+
+// ForDistance is how many jobs should wait here to cover the round trip of a request for more, and 0 on a local network.
+func (x *Executor) ForDistance() int {
+	mean := x.steady.mean.Load()
+	if !x.isDistant() || time.Duration(mean) >= maxHeadStart { // long tasks go to whoever is free first
+		return 0
+	}
+
+	// A request may have to wait for the one before it, and small requests are put off.
+	ahead := min(time.Duration(x.distance.trip.Load())*5/2, maxHeadStart)
+
+	// If the link or the supply limits the workers, their own speed would ask for far more than can arrive.
+	achievable := int(2*float64(x.distance.rate.Load())*ahead.Seconds()) + 1
+	return x.finishedIn(ahead, min(achievable, maxBacklog), mean, ahead/2)
+}
