@@ -6,13 +6,14 @@ import (
 )
 
 // MinShared is the length from which sharing a value saves enough memory to be worth its allocations.
-const MinShared = 2000
+const MinShared = 256
 
 // Spliced is an encoding that refers to its large values instead of holding copies of them. It never changes.
 type Spliced struct {
 	rest   []byte // the encoding without the values
 	values []splice
 	few    [2]splice // the array of values, if they fit
+	short  [48]byte  // likewise of rest
 }
 
 type splice struct {
@@ -40,13 +41,18 @@ func Splice(encoded []byte, values ...[]byte) *Spliced {
 	if len(found) == 0 {
 		return nil
 	}
-	rest := make([]byte, 0, len(encoded)-shared)
-	for _, s := range found {
-		gap := s.at - len(rest)
-		rest = append(rest, encoded[:gap]...)
-		encoded = encoded[gap+len(s.value):]
+
+	s := new(Spliced)
+	rest := s.short[:0]
+	if n := len(encoded) - shared; n > len(s.short) {
+		rest = make([]byte, 0, n)
 	}
-	s := &Spliced{rest: append(rest, encoded...)}
+	for _, v := range found {
+		gap := v.at - len(rest)
+		rest = append(rest, encoded[:gap]...)
+		encoded = encoded[gap+len(v.value):]
+	}
+	s.rest = append(rest, encoded...)
 	s.values = append(s.few[:0], found...)
 	return s
 }

@@ -322,6 +322,23 @@ type Event struct {
 	N       uint64 // by Kind, as the Body
 	Name    string // of the lock, election, key or queue
 	Body    []byte
+
+	// Spliced replaces Body, unless it is nil. It shares the large values of a Change with the state. It is not
+	// coded, so an event must pass [Event.Whole] before it leaves the replica.
+	Spliced *codec.Spliced
+}
+
+// Size returns the bytes of the name and the body, whether that is spliced or not.
+func (e *Event) Size() int { return len(e.Name) + len(e.Body) + e.Spliced.Len() }
+
+// Whole returns the event with its Body. A spliced body is assembled in *buffer, which it overwrites.
+func (e *Event) Whole(buffer *[]byte) Event {
+	whole := *e
+	if e.Spliced != nil {
+		*buffer = e.Spliced.AppendTo((*buffer)[:0])
+		whole.Body, whole.Spliced = *buffer, nil
+	}
+	return whole
 }
 
 func (e *Event) Fields(k *codec.Coder) {

@@ -1,15 +1,12 @@
 package machine
 
-import (
-	"encoding/binary"
-
-	"github.com/clatter-go/clatter/internal/command"
-)
+import "encoding/binary"
 
 // chain adds an entry and what came of it to the hash. Answers and events are in it
 // because the entries alone are equal by the rules of raft: what must be compared is what
 // the replicas made of them.
-func (m *Machine) chain(entry []byte, out *command.Outcome) {
+func (m *Machine) chain(a *apply, entry []byte) {
+	out := a.Out
 	h := mixBytes(mix(m.hash, m.applied), entry)
 	for i := range out.Answers {
 		r := &out.Answers[i].Result
@@ -18,7 +15,11 @@ func (m *Machine) chain(entry []byte, out *command.Outcome) {
 	for i := range out.Events {
 		e := &out.Events[i]
 		h = mix(mix(mix(mix(mix(h, uint64(e.Kind)), uint64(e.Session)), e.Seq), uint64(e.Token)), uint64(e.Rev))
-		h = mixBytes(mix(h, e.N), e.Body)
+		body := e.Body
+		if e.Spliced != nil {
+			body = e.Whole(a.buffer()).Body
+		}
+		h = mixBytes(mix(h, e.N), body)
 	}
 	m.hash = h
 }

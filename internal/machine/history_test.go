@@ -19,5 +19,5 @@ func TestEventsThatWereForgottenDuringASnapshotAreFreedAfterIt(t *testing.T) {
 	h.forgetOldest()
 	view.Release(pauses(func() {}))
 	h.forgetOldest()
-	require.Equal(t, make([]keptEvent, h.start), h.events[:h.start])
+	require.Equal(t, make([]command.Event, h.start), h.events[:h.start])
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 const sharedValues, sharedBytes = 200, 16 << 10
@@ -31,7 +32,7 @@ func copiesKept(work func()) float64 {
 func TestTheHistoryReturnsAndCountsTheEventsAsTheyWerePublished(t *testing.T) {
 	c := newBulk(t, command.Bounds{})
 	var published []command.Event
-	sizes := []int{0, 255, 256, codec.MinShared - 1, codec.MinShared, 4000}
+	sizes := []int{0, codec.MinShared - 1, codec.MinShared, 4000}
 	for _, a := range sizes {
 		for _, b := range sizes {
 			same := command.KeyOp{Kind: command.KeyPut, Key: "k", Value: make([]byte, b)}
@@ -59,6 +60,33 @@ func TestTheHistoryReturnsAndCountsTheEventsAsTheyWerePublished(t *testing.T) {
 		require.Equal(t, published, list.Events)
 		require.EqualValues(t, counted, m.history.bytes)
 	}
+}
+
+func TestSplicedEventsAreTheEventsOfApply(t *testing.T) {
+	c, spliced := newBulk(t, command.Bounds{}), New()
+	require.NoError(t, spliced.Restore(c.m.Encode()))
+	for _, size := range []int{4000, 10, 4000, codec.MinShared, 0} {
+		c.add(c.owner, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: randomValue(size)}}})
+	}
+	entry := command.AppendEntry(nil, command.Stamp{Clock: 1, Wall: 1}, c.cmds)
+
+	want, err := c.m.Apply(c.m.applied+1, 1, entry)
+	require.NoError(t, err)
+	got, err := spliced.ApplySpliced(spliced.applied+1, 1, entry)
+	require.NoError(t, err)
+	clear(entry)
+
+	require.Len(t, got.Events, 5)
+	for i, e := range got.Events {
+		require.Nil(t, e.Body, "each change has a large value, which is not copied")
+		require.Equal(t, want.Events[i], e.Whole(new([]byte)))
+	}
+
+	// The hash covers the bytes of an event, however they are held.
+	plain, shared := New(), New()
+	plain.chain(&apply{m: plain, Step: table.Step{Out: &want}}, nil)
+	shared.chain(&apply{m: shared, Step: table.Step{Out: &got}}, nil)
+	require.Equal(t, plain.Hash(), shared.Hash())
 }
 
 func TestTheHistoryHoldsEachValueOnce(t *testing.T) {

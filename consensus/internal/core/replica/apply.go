@@ -16,7 +16,7 @@ import (
 // machine and what never changes, so that the shell can run it on a goroutine of
 // its own with the machine under a lock; the responses go back by Step. Entries
 // that the machine has applied already are skipped. There is one Outcome for each
-// entry with commands. After an error, a *FatalError, the replica must stop.
+// entry with commands, whose events may be spliced. After an error, a *FatalError, the replica must stop.
 //
 // Changes of the group are judged and applied to the machine here, and to raft when
 // Step takes the response, before raft learns that they are applied. What is refused
@@ -36,7 +36,7 @@ func (r *Replica) ApplyEntries(m *raftpb.Message, unread func(command.Event) boo
 		switch {
 		case e.GetIndex() <= r.machine.Applied():
 		case e.GetType() == raftpb.EntryNormal:
-			out, err = r.machine.Apply(e.GetIndex(), e.GetTerm(), e.GetData())
+			out, err = r.machine.ApplySpliced(e.GetIndex(), e.GetTerm(), e.GetData())
 		default:
 			accepted, err = r.group.Reconfigure(r.machine, e)
 		}

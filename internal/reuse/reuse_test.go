@@ -1,0 +1,23 @@
+package reuse
+
+import (
+	"runtime"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestABufferIsReusedUntilItIsCollected(t *testing.T) {
+	var s Buffer
+	first := s.Take()
+	*first = make([]byte, 1<<20)
+	runtime.GC()
+
+	second := s.Take()
+	require.Same(t, first, second)
+	require.Empty(t, *second)
+	require.Equal(t, 1<<20, cap(*second))
+
+	runtime.GC()
+	require.Zero(t, cap(*s.Take()))
+}
