@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,15 +58,20 @@ func (x *Executor) isDistant() bool {
 
 // ForDistance is how many jobs should wait here to cover the round trip of a request for more, and 0 on a local network.
 func (x *Executor) ForDistance() int {
-	mean := x.steady.mean.Load()
-	if !x.isDistant() || time.Duration(mean) >= maxHeadStart { // long tasks go to whoever is free first
+	if !x.isDistant() {
 		return 0
 	}
 
 	// A request may have to wait for the one before it, and small requests are put off.
 	ahead := min(time.Duration(x.distance.trip.Load())*5/2, maxHeadStart)
+	jobs := x.finishedIn(ahead, math.MaxInt32, x.steady.mean.Load(), ahead/2)
+
+	// Tasks and batches that take longer than maxHeadStart go to whoever is free first.
+	if time.Duration(jobs)*maxHeadStart < time.Duration(x.Capacity())*ahead {
+		return 0
+	}
 
 	// If the link or the supply limits the workers, their own speed would ask for far more than can arrive.
 	achievable := int(2*float64(x.distance.rate.Load())*ahead.Seconds()) + 1
-	return x.finishedIn(ahead, min(achievable, maxBacklog), mean, ahead/2)
+	return min(jobs, achievable, maxBacklog)
 }
