@@ -71,6 +71,7 @@ func (s *Session) submit(ctx context.Context, cmd command.Cmd, request *command.
 			return o.seq, res, err
 		}
 
+		cmd = cmd.Detached() // a link may still be writing a copy of the refused command
 		if request != nil {
 			s.GiveUp(o.seq)
 		}

@@ -51,15 +51,27 @@ type Cmd struct {
 	Waited uint64
 
 	Headroom Headroom // from version 3 on
+
+	buffer []byte // ends with Body; see NewCmd
 }
 
 func (c *Cmd) Fields(k *codec.Coder) {
+	c.headFields(k)
+	k.Bytes(&c.Body)
+	c.tailFields(k)
+}
+
+// headFields codes the fields before the body.
+func (c *Cmd) headFields(k *codec.Coder) {
 	k.Uint64((*uint64)(&c.Session))
 	k.Uint64(&c.Seq)
 	k.Uint64(&c.Floor)
 	codec.Uint64s(k, &c.Done)
 	k.Uint8((*uint8)(&c.Op))
-	k.Bytes(&c.Body)
+}
+
+// tailFields codes the fields after the body.
+func (c *Cmd) tailFields(k *codec.Coder) {
 	headroom := k.Has(version.Third) && (k.Reading || c.Headroom != NoHeadroom)
 	if !k.Reading && c.Once.Key == "" && c.Waited == 0 && !headroom {
 		return // most commands are shorter without the last fields

@@ -21,10 +21,10 @@ type Signer interface {
 	Answered(res command.Result)
 }
 
-// Sign has s fill in the fields of cmd, and returns the encoded command.
+// Sign has s fill in the fields of cmd, and returns the encoded command, which may share the memory of its body.
 func Sign(cmd *command.Cmd, s Signer) []byte {
 	cmd.Seq, cmd.Floor, cmd.Done = s.Sign()
-	return cmd.Encode()
+	return cmd.EncodeInPlace()
 }
 
 // Prepare returns the size of a command, and encodes it unless s can sign it later. s may be nil. A command
