@@ -5,7 +5,6 @@ import (
 	"math"
 	"reflect"
 	"strconv"
-	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
@@ -151,13 +150,12 @@ type structLayout struct {
 	zero   map[string]msgpack.RawMessage // its zero value, which has the keys that are never omitted
 }
 
-var structLayouts sync.Map // by reflect.Type
+var structLayouts memo[*structLayout]
 
 // layoutOf returns nil for a struct that Marshal does not write as a map.
-func layoutOf(t reflect.Type) *structLayout {
-	if l, known := structLayouts.Load(t); known {
-		return l.(*structLayout)
-	}
+func layoutOf(t reflect.Type) *structLayout { return structLayouts.of(t, newLayout) }
+
+func newLayout(t reflect.Type) *structLayout {
 	if Travels(t) != nil {
 		return nil
 	}
@@ -174,9 +172,8 @@ func layoutOf(t reflect.Type) *structLayout {
 		}
 	}
 	if err == nil && Unmarshal(zero, &l.zero) != nil {
-		l = nil
+		return nil
 	}
-	structLayouts.Store(t, l)
 	return l
 }
 

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
-	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
@@ -21,25 +20,23 @@ func hasRegisteredCodec(t reflect.Type) (found bool) {
 	return msgpack.NewEncoder(&spy).Encode(zero) != nil || msgpack.NewDecoder(&spy).Decode(zero) != nil || spy.foreign
 }
 
-var registeredDecoders sync.Map // a bool for each reflect.Type
+var registeredDecoders memo[bool]
 
 // hasRegisteredDecoder reports whether the program has given msgpack.Register a decoder for t or *t.
 // The types of fields and elements do not count, because it decodes only an empty map.
-func hasRegisteredDecoder(t reflect.Type) (found bool) {
-	if cached, ok := registeredDecoders.Load(t); ok {
-		return cached.(bool)
-	}
-	defer func() {
-		found = recover() != nil || found
-		registeredDecoders.Store(t, found)
-	}()
+func hasRegisteredDecoder(t reflect.Type) bool {
+	return registeredDecoders.of(t, hasRegisteredDecoderNow)
+}
+
+func hasRegisteredDecoderNow(t reflect.Type) (found bool) {
+	defer func() { found = recover() != nil || found }()
 
 	spy := callerSpy{Buffer: *bytes.NewBuffer([]byte{msgpcode.FixedMapLow})}
 	_ = msgpack.NewDecoder(&spy).Decode(reflect.New(reflect.PointerTo(t)).Interface()) // only the reader matters
 	return spy.foreign
 }
 
-// callerSpy is a buffer that notes whether code other than msgpack and the two functions above has used it.
+// callerSpy is a buffer that notes whether code other than msgpack and the functions above has used it.
 type callerSpy struct {
 	bytes.Buffer
 	foreign bool
@@ -54,8 +51,12 @@ func (s *callerSpy) note() {
 	stack := make([]uintptr, 64)
 	frames := runtime.CallersFrames(stack[:runtime.Callers(own, stack)])
 	frame, _ := frames.Next()
-	for strings.HasPrefix(frame.Function, "github.com/vmihailenco/msgpack/") {
+	for inMsgpack(frame) {
 		frame, _ = frames.Next()
 	}
 	s.foreign = s.foreign || !strings.Contains(frame.Function, "/wire.hasRegistered")
+}
+
+func inMsgpack(frame runtime.Frame) bool {
+	return strings.HasPrefix(frame.Function, "github.com/vmihailenco/msgpack/")
 }
