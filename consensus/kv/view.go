@@ -19,7 +19,6 @@ const staleAfter = 5 * time.Second
 // View is a copy of the keys under a prefix that a watch keeps current, through leader changes,
 // outages and restores. Reading it takes no lock and no network call, and works without a quorum.
 // It follows the cluster with a short delay, so a read right after a write may not show that write.
-// Each transaction copies one pointer for each key, so a view suits data that is mostly read.
 // Its methods may be called from any goroutine.
 type View[T any] struct {
 	current atomic.Pointer[Snapshot[T]]
@@ -116,7 +115,7 @@ func (v *View[T]) publish(changes map[string]*item[T], c Change) {
 		v.synced, stale = time.Now(), false
 	}
 	if len(changes) > 0 || stale != was.Stale {
-		v.replace(Snapshot[T]{Rev: c.Rev, Stale: stale, items: mergeItems(was.items, changes)})
+		v.replace(Snapshot[T]{Rev: c.Rev, Stale: stale, items: was.items.with(changes)})
 	}
 }
 
