@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/clatter-go/clatter/internal/test/bench/child"
 )
 
@@ -76,7 +74,7 @@ func withCluster(ctx context.Context, v variant, rtt time.Duration, use func(*cl
 
 // runHost starts a host's process, and keeps it until ctx ends.
 func (c *cluster) runHost(ctx context.Context, host int, started chan<- error) {
-	// The process inherits this thread's namespace and priority. The thread stays locked, so it ends with the goroutine.
+	// The process inherits this thread's namespace. The thread stays locked, so it ends with the goroutine.
 	runtime.LockOSThread()
 	device, err := enterNamespace(host)
 	if err != nil {
@@ -85,10 +83,7 @@ func (c *cluster) runHost(ctx context.Context, host int, started chan<- error) {
 	}
 	c.devices = append(c.devices, device)
 
-	// The hosts yield to the link, whose delay would otherwise grow with their load.
-	if err = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), 10); err == nil {
-		c.processes[host], err = child.Start(ctx, hostName(host), "", 1)
-	}
+	c.processes[host], err = child.Start(ctx, hostName(host), "", 1)
 	started <- err
 	if err == nil {
 		<-ctx.Done()

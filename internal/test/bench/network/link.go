@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"runtime"
 	"slices"
 	"sort"
 	"strings"
@@ -84,8 +85,12 @@ type packet struct {
 	data    []byte
 }
 
-// run returns when ctx ends.
+// run returns when ctx ends. It needs a goroutine of its own, whose thread ends with it.
 func (k *link) run(ctx context.Context) {
+	// Without a higher priority the link works too, but its delay grows with the load of the hosts.
+	runtime.LockOSThread()
+	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), -10)
+
 	var polls []unix.PollFd
 	for _, device := range k.devices {
 		polls = append(polls, unix.PollFd{Fd: int32(device), Events: unix.POLLIN})
