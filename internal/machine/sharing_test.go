@@ -100,6 +100,26 @@ func TestTheHistoryHoldsEachValueOnce(t *testing.T) {
 	require.Equal(t, c.m.Digest(), restarted.Digest())
 }
 
+func TestAHistoryThatSharesValuesTakesNoMoreThanItCounts(t *testing.T) {
+	const events = 2000
+	for _, sizes := range [][]int{{10}, {codec.MinShared}, {codec.MinShared + 1, 10, 10}, {10, 20_000, 10}} {
+		for _, keys := range []int{7, 3 * events} {
+			c := newBulk(t, command.Bounds{Events: events})
+			heap, counted := liveHeap(), c.m.memory()
+			for i := range 3 * events {
+				op := command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint(i % keys), Value: make([]byte, sizes[i%len(sizes)])}
+				if i%100 < 99 {
+					c.add(c.owner, command.OpTxn, &command.Txn{Ops: []command.KeyOp{op}})
+				} else {
+					c.put(op)
+				}
+			}
+			require.LessOrEqual(t, liveHeap()-heap, c.m.memory()-counted, "values of %v bytes in %d keys", sizes, keys)
+			runtime.KeepAlive(c)
+		}
+	}
+}
+
 func TestAViewSharesThePayloadsOfTasksThatChange(t *testing.T) {
 	c := newBulk(t, command.Bounds{})
 	for range sharedValues {
