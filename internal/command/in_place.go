@@ -1,16 +1,9 @@
 package command
 
-import (
-	"sync"
-
-	"github.com/clatter-go/clatter/internal/codec"
-)
+import "github.com/clatter-go/clatter/internal/codec"
 
 // headRoom is the space before a body for the other fields of its command. Long lists in Done need more.
 const headRoom = 32
-
-// writers has coders, each of which would otherwise be allocated, because it passes through an interface.
-var writers = sync.Pool{New: func() any { return new(codec.Coder) }}
 
 // NewCmd returns a command with the encoding of body. That of a transaction, whose values may be large, leaves
 // room for [Cmd.EncodeInPlace].
@@ -29,13 +22,7 @@ func NewCmd(op Op, body Message) Cmd {
 		size += perElement + len(txn.Checks[i].Key)
 	}
 
-	k := writers.Get().(*codec.Coder)
-	*k = codec.Writer(make([]byte, headRoom, size), 0)
-	txn.Fields(k)
-	buffer := k.Written()
-	*k = codec.Coder{}
-	writers.Put(k)
-
+	buffer := Append(make([]byte, headRoom, size), txn)
 	return Cmd{Op: op, Body: buffer[headRoom:], buffer: buffer}
 }
 

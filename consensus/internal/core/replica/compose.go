@@ -5,14 +5,14 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/reuse"
 )
 
 // composer makes the entries of proposals. Raft copies what it appends, so one buffer can serve them all. Raft
 // does not promise that, however, so the buffer is used again only after the copy has been seen.
 type composer struct {
-	buffer reuse.Buffer
+	buffer codec.Scratch
 	lent   *byte // the first of the last proposed entry, while Raft may refer to it
 }
 

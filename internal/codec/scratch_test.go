@@ -1,4 +1,4 @@
-package reuse
+package codec
 
 import (
 	"runtime"
@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestABufferIsReusedUntilItIsCollected(t *testing.T) {
-	var s Buffer
+func TestAScratchBufferIsReusedUntilItIsCollected(t *testing.T) {
+	var s Scratch
 	first := s.Take()
 	*first = make([]byte, 1<<20)
 	runtime.GC()
