@@ -83,13 +83,12 @@ func (r *Replica) pack(now Now) []Packed {
 	// It may write into the array of prompt behind its end, which harms nothing if raft refuses.
 	cmds := append(append(prompt.cmds, writes.cmds[:n[Writes]]...), bulk.cmds[:n[Bulk]]...)
 	stamp := command.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall, Version: r.timers.version}
-	entries, packed := r.composer.compose(stamp, cmds, own)
+	entries, packed := compose(stamp, cmds, own)
 	err := r.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(r.id), Entries: entries})
 	if err != nil { // not appended: a transfer is under way, or too much is not committed
 		r.held = true
 		return nil
 	}
-	r.composer.lend(entries)
 	r.number += uint64(len(entries))
 	r.office.stamped(clock, expires)
 	size := 0
@@ -125,4 +124,34 @@ func divide(packed []Packed, left [Lines]int) []Packed {
 		}
 	}
 	return packed
+}
+
+// compose makes entries of the commands. The leader's own command comes last, so
+// that the others keep their places and an Expire finds every renewal before it.
+func compose(stamp command.Stamp, cmds [][]byte, own []byte) (entries []*raftpb.Entry, packed []Packed) {
+	for len(cmds) > 0 || own != nil {
+		n, bytes := fit(cmds)
+		part := cmds[:n:n]
+		cmds = cmds[n:]
+		stamp.Number++
+		if n > 0 {
+			packed = append(packed, Packed{Number: stamp.Number, Commands: [Lines]int{n}})
+		}
+		if len(cmds) == 0 && own != nil {
+			part, own = append(part, own), nil
+		}
+		// Allocated once: 4 bytes for the length of each command, 64 for the stamp.
+		data := command.AppendEntry(make([]byte, 0, bytes+4*len(part)+64), stamp, part)
+		entries = append(entries, &raftpb.Entry{Data: data})
+	}
+	return entries, packed
+}
+
+// fit returns how many commands go into one entry: at least one.
+func fit(cmds [][]byte) (n, bytes int) {
+	for n < len(cmds) && n < maxPacked && (n == 0 || bytes+len(cmds[n]) <= maxPackedBytes) {
+		bytes += len(cmds[n])
+		n++
+	}
+	return n, bytes
 }

@@ -68,9 +68,7 @@ func (r *Replica) Ready(now Now) (w Work, ok bool) {
 	defer r.contain("get ready")
 	r.pass(now.Mono)
 	r.timeAppends()
-	before := r.number
 	w.Packed = r.pack(now)
-	proposed := r.number != before
 	if w.Conf, r.conf = r.conf, nil; w.Conf != nil {
 		r.unanswered.keepMembers(w.Conf)
 	}
@@ -79,9 +77,6 @@ func (r *Replica) Ready(now Now) (w Work, ok bool) {
 		return w, w.Conf != nil || w.Send != nil
 	}
 	rd := r.raw.Ready()
-	if proposed {
-		r.composer.reclaim(rd.Entries)
-	}
 	w.Reads, w.Soft = rd.ReadStates, rd.SoftState
 	w.Lost = r.observe(&rd)
 	for _, m := range rd.Messages {

@@ -79,7 +79,6 @@ type Replica struct {
 	depth    int
 	flight   flight
 	queues   [Lines]queue
-	composer composer
 	load     load
 	backlog  backlog
 	number   uint64            // of the last entry packed
