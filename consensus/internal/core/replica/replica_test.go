@@ -73,9 +73,9 @@ func TestABatchBeyondTheBoundsOfAnEntryIsSeveralEntries(t *testing.T) {
 		sizes = append(sizes, p.Commands[Prompt])
 	}
 	require.Equal(t, []int{512, 512, 76}, sizes)
-	n := fit([][]byte{make([]byte, 1<<20), {1}})
+	n, _ := fit([][]byte{make([]byte, 1<<20), {1}})
 	require.Equal(t, 1, n)
-	n = fit([][]byte{make([]byte, 200<<10), make([]byte, 100<<10)})
+	n, _ = fit([][]byte{make([]byte, 200<<10), make([]byte, 100<<10)})
 	require.Equal(t, 1, n)
 }
 
