@@ -73,7 +73,7 @@ func TestDistantWorkersStayBusy(t *testing.T) {
 	t.Parallel()
 	const each, warm, measured, batch = 20 * time.Millisecond, 4 * time.Second, 2 * time.Second, 2
 	for _, kind := range []string{"durable", "volatile", "pool", "batch"} {
-		for _, trip := range []time.Duration{20 * time.Millisecond, 150 * time.Millisecond} {
+		for _, trip := range []time.Duration{20 * time.Millisecond, 80 * time.Millisecond, 150 * time.Millisecond} {
 			t.Run(fmt.Sprint(kind, " at ", trip), func(t *testing.T) {
 				atDistance(t, trip, func(t *testing.T, c *webCluster) {
 					cfg, w := workqueue.Config{}, workqueue.Workers{N: distantWorkers}
@@ -137,6 +137,54 @@ func TestOnlyShortTasksAreClaimedAheadAndOnlyAtADistance(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				assert.Equal(t, before, started.Load())
 			})
+		})
+	}
+}
+
+func TestADistantNodeLeavesScarceTasksToNearWorkers(t *testing.T) {
+	testsize.Medium(t)
+	atDistance(t, 0, func(t *testing.T, c *webCluster) {
+		const each, limit = 100 * time.Millisecond, 16
+		for voter := range 3 {
+			c.SetLink(voter, 3, memnet.Rule{Delay: 75 * time.Millisecond})
+			c.SetLink(3, voter, memnet.Rule{Delay: 75 * time.Millisecond})
+		}
+
+		cfg := workqueue.Config{Concurrency: limit}
+		filledQueue(t, c.follower, cfg, 2000, 1)
+		var done atomic.Int64
+		for n, workers := range map[*node.Node]int{c.follower: limit, c.client: 2} {
+			workOn(t, n, cfg, workqueue.Workers{N: workers}, func(*workqueue.Task[[]byte]) {
+				time.Sleep(each)
+				done.Add(1)
+			})
+		}
+
+		time.Sleep(5 * time.Second)
+		done.Store(0)
+		time.Sleep(5 * time.Second)
+		assert.Greater(t, float64(done.Load())/float64(limit*5*time.Second/each), 0.7)
+	})
+}
+
+func TestFewDistantWorkersNoticeABacklogThatGrowsSlowly(t *testing.T) {
+	testsize.Medium(t)
+	for _, workers := range []int{1, 2} {
+		atDistance(t, 150*time.Millisecond, func(t *testing.T, c *webCluster) {
+			const each = 100 * time.Millisecond
+			var done atomic.Int64
+			workOn(t, c.client, workqueue.Config{}, workqueue.Workers{N: workers}, func(*workqueue.Task[[]byte]) {
+				time.Sleep(each)
+				done.Add(1)
+			})
+
+			submit := submitBytes(t, c.Node(c.leader), "distant", 1)
+			arrive := func(ctx context.Context, i int) { assert.NoError(t, submit(ctx, i)) }
+			arrivals(t.Context(), 5, 1, arrive)
+			arrivals(t.Context(), 200, 40, arrive)
+			done.Store(0)
+			time.Sleep(4 * time.Second)
+			assert.Greater(t, float64(done.Load())/float64(workers*int(4*time.Second/each)), 0.9, "%d workers", workers)
 		})
 	}
 }

@@ -12,6 +12,10 @@ const (
 	nearTrip = 10 * time.Millisecond
 	// lightBytes of tasks may arrive during a request without making it much slower, even on a narrow link.
 	lightBytes = 32 << 10
+	// probeJobs is the least target with which a node asks for several tasks at once, and so learns of a backlog.
+	probeJobs = 3
+	// plentyOfTasks at once are a backlog even if the request was larger, because the cluster fills large ones in parts.
+	plentyOfTasks = 32
 )
 
 // distance estimates how many jobs a node needs in reserve, because its requests for more take a round trip.
@@ -19,6 +23,7 @@ type distance struct {
 	trip     atomic.Int64 // ns that a request takes if it waits behind no tasks
 	finished atomic.Int64 // attempts since counted
 	rate     atomic.Int64 // attempts a second, recently
+	scarce   atomic.Bool  // the queue could not fill a request at once
 
 	mu       sync.Mutex // guards what follows, and the writes of trip and rate
 	previous time.Duration
@@ -51,6 +56,14 @@ func (x *Executor) NoteRequest(took time.Duration, bytes int) {
 	}
 }
 
+// NoteAssignment records that tasks have arrived, and whether they have left a part of the request unfilled. A single
+// task that completes a request says nothing, because it may be the last of many that came one by one.
+func (x *Executor) NoteAssignment(tasks int, unfilled bool) {
+	if unfilled || tasks > 1 {
+		x.distance.scarce.Store(unfilled && tasks < plentyOfTasks)
+	}
+}
+
 // isDistant reports whether the node should keep jobs in reserve for the time of its requests.
 func (x *Executor) isDistant() bool {
 	return time.Duration(x.distance.trip.Load()) >= nearTrip && !x.Options.AtMostOnce // a crash would lose the jobs that wait, too
@@ -71,7 +84,12 @@ func (x *Executor) ForDistance() int {
 		return 0
 	}
 
-	// If the link or the supply limits the workers, their own speed would ask for far more than can arrive.
+	// The queue deals scarce tasks in turn, so a reserve would take them from workers that could start them at once.
+	if x.distance.scarce.Load() {
+		return min(jobs, max(probeJobs-x.Capacity(), 0))
+	}
+
+	// If the link limits the workers, their own speed would ask for far more than can arrive.
 	achievable := int(2*float64(x.distance.rate.Load())*ahead.Seconds()) + 1
 	return min(jobs, achievable, maxBacklog)
 }
