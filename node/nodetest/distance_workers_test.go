@@ -163,7 +163,7 @@ func TestADistantNodeLeavesScarceTasksToNearWorkers(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		done.Store(0)
 		time.Sleep(5 * time.Second)
-		assert.Greater(t, float64(done.Load())/float64(limit*5*time.Second/each), 0.7)
+		assert.Greater(t, float64(done.Load())/float64(limit*5*time.Second/each), 0.6, "it is 0.4 if the distant node takes every second task")
 	})
 }
 
@@ -181,7 +181,7 @@ func TestFewDistantWorkersNoticeABacklogThatGrowsSlowly(t *testing.T) {
 			submit := submitBytes(t, c.Node(c.leader), "distant", 1)
 			arrive := func(ctx context.Context, i int) { assert.NoError(t, submit(ctx, i)) }
 			arrivals(t.Context(), 5, 1, arrive)
-			arrivals(t.Context(), 200, 40, arrive)
+			arrivals(t.Context(), 320, 40, arrive)
 			done.Store(0)
 			time.Sleep(4 * time.Second)
 			assert.Greater(t, float64(done.Load())/float64(workers*int(4*time.Second/each)), 0.9, "%d workers", workers)

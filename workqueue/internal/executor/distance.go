@@ -13,8 +13,9 @@ const (
 	// lightBytes of tasks may arrive during a request without making it much slower, even on a narrow link.
 	lightBytes = 32 << 10
 	// probeJobs is the least target with which a node asks for several tasks at once, and so learns of a backlog.
-	probeJobs = 3
-	// plentyOfTasks at once are a backlog even if the request was larger, because the cluster fills large ones in parts.
+	// While tasks are scarce, a node with fewer workers has that target for one in probeEvery requests.
+	probeJobs, probeEvery = 3, 8
+	// plentyOfTasks at once show a backlog for the next trip, because the cluster fills a large request in uneven parts.
 	plentyOfTasks = 32
 )
 
@@ -23,11 +24,13 @@ type distance struct {
 	trip     atomic.Int64 // ns that a request takes if it waits behind no tasks
 	finished atomic.Int64 // attempts since counted
 	rate     atomic.Int64 // attempts a second, recently
-	scarce   atomic.Bool  // the queue could not fill a request at once
+	requests atomic.Int64
+	scarce   atomic.Bool // the queue could not fill a request at once
 
-	mu       sync.Mutex // guards what follows, and the writes of trip and rate
+	mu       sync.Mutex // guards what follows, and the writes of trip, rate and scarce
 	previous time.Duration
 	counted  time.Time
+	plenty   time.Time // when plentyOfTasks last arrived at once
 }
 
 // NoteRequest records how long a request for tasks took, and how many bytes of tasks arrived meanwhile.
@@ -48,6 +51,7 @@ func (x *Executor) NoteRequest(took time.Duration, bytes int) {
 		trip = min(took, trip)
 	}
 	d.trip.Store(int64(trip))
+	d.requests.Add(1)
 
 	if elapsed := time.Since(d.counted); elapsed >= max(trip, nearTrip) {
 		rate := int64(float64(d.finished.Swap(0)) / elapsed.Seconds())
@@ -59,8 +63,15 @@ func (x *Executor) NoteRequest(took time.Duration, bytes int) {
 // NoteAssignment records that tasks have arrived, and whether they have left a part of the request unfilled. A single
 // task that completes a request says nothing, because it may be the last of many that came one by one.
 func (x *Executor) NoteAssignment(tasks int, unfilled bool) {
+	d := &x.distance
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if tasks >= plentyOfTasks {
+		d.plenty = time.Now()
+	}
 	if unfilled || tasks > 1 {
-		x.distance.scarce.Store(unfilled && tasks < plentyOfTasks)
+		d.scarce.Store(unfilled && time.Since(d.plenty) > time.Duration(d.trip.Load()))
 	}
 }
 
@@ -86,6 +97,9 @@ func (x *Executor) ForDistance() int {
 
 	// The queue deals scarce tasks in turn, so a reserve would take them from workers that could start them at once.
 	if x.distance.scarce.Load() {
+		if x.distance.requests.Load()%probeEvery != 0 {
+			return 0
+		}
 		return min(jobs, max(probeJobs-x.Capacity(), 0))
 	}
 
