@@ -203,9 +203,9 @@ declare class Transport {
     }>;
     /**
      * @param {string} agent @param {string} method @param {Message} fields @param {number} timeout
-     * @param {AbortSignal} [signal] @returns {Promise<Message>}
+     * @param {AbortSignal} [signal] @param {string} [idSource] @returns {Promise<Message>}
      */
-    send(agent: string, method: string, fields: Message, timeout: number, signal?: AbortSignal): Promise<Message>;
+    send(agent: string, method: string, fields: Message, timeout: number, signal?: AbortSignal, idSource?: string): Promise<Message>;
     /**
      * Yields the lines of one connection, and throws when it breaks or falls silent.
      * @param {string} method @param {Message} fields @param {AbortSignal} signal @returns {AsyncGenerator<Message>}
