@@ -84,7 +84,7 @@ func ExampleDebounce() {
 }
 
 // The final task of a group runs when the group is closed and all of its members have ended,
-// whether or not they succeeded.
+// whether or not they succeeded. With a unique key, the code that fills the group is safe to repeat.
 func ExampleQueue_OpenGroup() {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -101,6 +101,26 @@ func ExampleQueue_OpenGroup() {
 			return nil
 		}, workqueue.Workers{N: 4})
 	}
+	submitAlbum := func(ctx context.Context, albums, photos *workqueue.Queue[string], name string, files []string) error {
+		group, err := albums.OpenGroup(ctx, name, workqueue.Unique(name, 24*time.Hour)) // name is the final task's payload
+		if err != nil && !errors.Is(err, workqueue.ErrDuplicate) {
+			return err
+		}
+
+		members, err := albums.GroupInfo(ctx, group.ID)
+		if errors.Is(err, workqueue.ErrNotFound) {
+			return nil // the group of an earlier call has finished, and is forgotten
+		}
+		if err != nil {
+			return err
+		}
+		if members.Total == 0 { // SubmitSlice adds all members or none
+			if _, err := photos.SubmitSlice(ctx, files, workqueue.InGroup(group)); err != nil {
+				return err
+			}
+		}
+		return albums.CloseGroup(ctx, group.ID)
+	}
 	publish := func(ctx context.Context, n *node.Node) error {
 		photos, err := workqueue.Open[string](n, "photos", workqueue.Config{})
 		if err != nil {
@@ -111,15 +131,10 @@ func ExampleQueue_OpenGroup() {
 			return err
 		}
 
-		group, err := albums.OpenGroup(ctx, "holiday") // the payload of the final task
-		if err != nil {
-			return err
-		}
-		if _, err := photos.SubmitSlice(ctx, []string{"beach.png", "notes.txt", "hills.png"}, workqueue.InGroup(group)); err != nil {
-			return err
-		}
-		if err := albums.CloseGroup(ctx, group.ID); err != nil {
-			return err
+		for range 2 { // the second call stands for a retry, and adds nothing
+			if err := submitAlbum(ctx, albums, photos, "holiday", []string{"beach.png", "notes.txt", "hills.png"}); err != nil {
+				return err
+			}
 		}
 
 		return albums.Handle(ctx, func(ctx context.Context, t *workqueue.Task[string]) error {

@@ -3,6 +3,8 @@ package page
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -85,6 +87,54 @@ func TestWorkerKeepsWorking(t *testing.T) {
 		c.cancel()
 		require.NoError(t, c.result())
 	})
+}
+
+func TestFanOutDrainsAFullClusterWithoutRepeats(t *testing.T) {
+	for _, size := range []struct{ parents, children int }{{1, 200}, {0, 5}} { // 0 is as many parents as fit
+		synctest.Test(t, func(t *testing.T) {
+			n := nearlyFull(t)
+			newsletters, err := workqueue.Open[Newsletter](n, "newsletters", workqueue.Config{})
+			require.NoError(t, err)
+			emails, err = openEmails(n)
+			require.NoError(t, err)
+
+			newsletter := func(parent int) Newsletter {
+				letter := Newsletter{Subject: strings.Repeat("x", 50_000)}
+				for child := range size.children {
+					letter.To = append(letter.To, fmt.Sprint(parent, "/", child))
+				}
+				return letter
+			}
+			parents := size.parents
+			if parents == 0 {
+				parents = fill(t, newsletters, newsletter)
+			} else {
+				_, err = newsletters.Submit(t.Context(), newsletter(0))
+				require.NoError(t, err)
+			}
+
+			var sent tally
+			var refusals atomic.Int64
+			handle(t, emails, 4, func(_ context.Context, task *workqueue.Task[Email]) error {
+				time.Sleep(time.Second)
+				sent.add(task.Payload.To)
+				return nil
+			})
+			handle(t, newsletters, 4, func(ctx context.Context, task *workqueue.Task[Newsletter]) error {
+				err := fanOut(ctx, task)
+				if errors.Is(err, workqueue.ErrFull) {
+					refusals.Add(1)
+				}
+				return err
+			})
+
+			awaitSucceeded(t, newsletters, parents)
+			stats := awaitSucceeded(t, emails, parents*size.children)
+			sent.requireOnceEach(t, parents*size.children)
+			require.Zero(t, stats.Ready+stats.Running)
+			require.Positive(t, refusals.Load())
+		})
+	}
 }
 
 func TestWorkerStops(t *testing.T) { requireStops(t, runMailer) }

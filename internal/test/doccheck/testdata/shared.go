@@ -4,6 +4,7 @@ package page
 import (
 	"bytes"
 	"context"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 // runStatements runs each of the page's blocks of statements on a new node.
@@ -108,6 +110,76 @@ func requireStops(t *testing.T, loop func(context.Context, *node.Node) error) {
 			require.ErrorIs(t, c.result(), want, how)
 		})
 	}
+}
+
+// nearlyFull starts a node whose keys take 70% of the lowest memory_bytes, so that few tasks fill it.
+func nearlyFull(t *testing.T) *node.Node {
+	n := nodetest.New(t, 1, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Pace = node.WAN })).Node(0)
+	for i := range 40 {
+		_, err := n.KV("ballast/").Put(t.Context(), strconv.Itoa(i), make([]byte, 1<<20))
+		require.NoError(t, err)
+	}
+	require.NoError(t, n.Admin().SetLimit(t.Context(), node.LimitMemoryBytes, 64<<20))
+	return n
+}
+
+// fill submits payloads until the cluster is full, and returns how many it has accepted.
+func fill[T any](t *testing.T, q *workqueue.Queue[T], payload func(i int) T) int {
+	for i := 0; ; i++ {
+		if _, err := q.Submit(t.Context(), payload(i)); err != nil {
+			require.ErrorIs(t, err, workqueue.ErrFull)
+			require.Positive(t, i)
+			return i
+		}
+	}
+}
+
+// handle runs workers until the test ends.
+func handle[T any](t *testing.T, q *workqueue.Queue[T], workers int, h workqueue.Handler[T]) {
+	ended := make(chan error, 1)
+	go func() { ended <- q.Handle(t.Context(), h, workqueue.Workers{N: workers}) }()
+	t.Cleanup(func() { require.NoError(t, <-ended) })
+}
+
+// awaitSucceeded waits until a number of the queue's tasks have succeeded, and returns its statistics.
+func awaitSucceeded[T any](t *testing.T, q *workqueue.Queue[T], tasks int) workqueue.Stats {
+	t.Helper()
+	for end := time.Now().Add(20 * time.Minute); ; time.Sleep(5 * time.Second) {
+		stats, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		if stats.Succeeded >= tasks {
+			return stats
+		}
+		require.True(t, time.Now().Before(end), "waiting for %d tasks: %+v", tasks, stats)
+	}
+}
+
+// A tally counts how often each name was added.
+type tally struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (c *tally) add(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil {
+		c.counts = map[string]int{}
+	}
+	c.counts[name]++
+}
+
+// requireOnceEach checks the number of names, and that none was added twice.
+func (c *tally) requireOnceEach(t *testing.T, names int) {
+	t.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	repeats := 0
+	for _, count := range c.counts {
+		repeats += count - 1
+	}
+	require.Zero(t, repeats, "repeats")
+	require.Equal(t, names, len(c.counts), "distinct names")
 }
 
 // guarded is a value that a loop and its test share.

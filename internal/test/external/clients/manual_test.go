@@ -25,7 +25,7 @@ func TestTheManualsUsesOfTheClientsWorkInFiveLinesEach(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		a := startAgent(t)
 		blocks := snippets(t, map[string]string{"py": "python", "js": "js"}[l.name], a)
-		setup, uses := blocks[0], blocks[1:]
+		setup, uses := blocks[0], blocks[1:len(blocks)-1] // the last one is the fan-out, which has its own test
 		require.Contains(t, setup, a.API)
 		prints := []string{`^wrote the report under token \d+$`, `^report/state done$`, `^submitted \S+$`, `^mail to ops@example.com$`}
 		require.Len(t, uses, len(prints))
