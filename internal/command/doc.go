@@ -11,8 +11,9 @@
 //
 // # Changing the state machine
 //
-//   - Rules follow the state, never the build: test ClusterVersion in Apply. Old rules and readers stay
-//     for good. Build level 1 silently ignores appended fields and snapshot sections.
+//   - Rules follow the state, never the build: compare ClusterVersion in Apply with a constant that
+//     names the rule, such as version.TaggedSnapshots. Old rules and readers stay for good.
+//     Build level 1 silently ignores appended fields and snapshot sections.
 //   - The state hash covers results and events. A new error text, an appended field, a new enum value, a
 //     changed default limit, a stricter Check and a bug fix in Apply are all rule changes.
 //   - Versions up to version.Released are closed, so changes go into a later one. Byzantine mode stays at

@@ -214,7 +214,7 @@ const (
 	Cancelled Code = 14
 
 	// WindowFull: too many answers are not acknowledged. N is the bound, Body says of whom. The
-	// command was not applied, and copies of it are Stale.
+	// command was not applied. Copies of it are refused too, or are Stale; see version.RepeatedRefusals.
 	WindowFull Code = 15
 
 	// KeyTaken: the OnceKey names a call that asked for something else.
@@ -436,9 +436,20 @@ type OnceKey struct {
 
 func (m *OnceKey) Fields(k *codec.Coder) { k.String(&m.Key); k.Bytes(&m.Digest) }
 
-// RequestSuffix marks a once key that a client has generated only for its own retries. From version 5 on,
-// the result is stored apart from the others, and the suffix is not part of the key.
-const RequestSuffix = "/clatter.request"
+// These suffixes mark the once keys that the API derives from request IDs, whose results are stored apart
+// from the others. From the version that knows a suffix on, it is not part of the key.
+const (
+	// RequestSuffix marks a random ID, from version 5 on.
+	RequestSuffix = "/clatter.request"
+
+	// AutomaticSuffix marks an ID that a client has generated only for its own retries, from
+	// version.AutomaticRequestIDs on.
+	AutomaticSuffix = "/clatter.auto"
+
+	// UnmarkedSuffix marks a random ID whose client has not said who chose it, from the same version on. It
+	// stands for AutomaticSuffix in a full cluster, and for RequestSuffix otherwise.
+	UnmarkedSuffix = "/clatter.unmarked"
+)
 
 // LatchPrefix begins the keys of latches. From version 3 on, deleting such a key voids the OnceKeys
 // that counted it down.

@@ -29,7 +29,7 @@ func (m *Machine) used() *command.Bounds {
 		EventBytes:   m.history.bytes,
 		Idle:         p.idle,
 		OnceKeys:     uint64(m.onceKeys.Keys.Len()),
-		OnceBytes:    max(m.onceKeys.Keys.Bytes(), m.onceKeys.Requests.Bytes()),
+		OnceBytes:    max(m.onceKeys.Keys.Bytes(), m.onceKeys.Requests.Bytes(), m.onceKeys.Automatic.Bytes()),
 	}
 
 	m.tasks.Usage(used)

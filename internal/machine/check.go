@@ -95,5 +95,5 @@ func (w *window) check() error {
 			return fmt.Errorf("keeps and forgets the answer to %d", seq)
 		}
 	}
-	return nil
+	return w.checkRefusals()
 }

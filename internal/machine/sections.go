@@ -52,6 +52,7 @@ func (m *Machine) sections() []section {
 		{33, version.Second, m.tasks.CorrectionFields},
 		{150, version.Third, m.floorFields},
 		{166, version.Fifth, m.onceKeys.Requests.Fields},
+		{167, version.AutomaticRequestIDs, m.onceKeys.Automatic.Fields},
 	}
 }
 

@@ -80,11 +80,20 @@ func (t *sessions) bound(s *session, times uint64) command.Result {
 	l, w := t.limit, &s.window
 	switch {
 	case uint64(len(w.answers)) >= times*l.Outstanding:
-		return command.Result{Code: command.WindowFull, Bound: command.BoundOutstanding, N: l.Outstanding, Body: []byte("answers of the session are not acknowledged")}
+		return t.tooManyAnswers()
 	case w.bytes >= times*l.Answers:
 		return command.Result{Code: command.WindowFull, Bound: command.BoundAnswers, N: l.Answers, Body: []byte("bytes of answers of the session are not acknowledged")}
 	case t.answers >= times*l.AllAnswers:
 		return command.Result{Code: command.WindowFull, Bound: command.BoundAllAnswers, N: l.AllAnswers, Body: []byte("bytes of answers of all sessions are not acknowledged")}
 	}
 	return command.Result{}
+}
+
+// tooManyAnswers is the refusal at Bounds.Outstanding. A copy of any refused command gets it too, because it makes
+// the sender repeat the command under a new sequence, which then meets whatever bound is still in the way.
+func (t *sessions) tooManyAnswers() command.Result {
+	return command.Result{
+		Code: command.WindowFull, Bound: command.BoundOutstanding, N: t.limit.Outstanding,
+		Body: []byte("answers of the session are not acknowledged"),
+	}
 }

@@ -109,7 +109,8 @@ func (c *chance) command() *command.Cmd {
 	c.fit(cmd, body.Interface())
 	cmd.Body = command.Encode(body.Interface().(command.Message))
 	if cmd.OnceProblem() == command.NameProblem("") && c.IntN(6) == 0 {
-		cmd.Once = command.OnceKey{Key: c.name(), Digest: []byte{byte(op)}}
+		suffixes := []string{"", "", command.RequestSuffix, command.AutomaticSuffix, command.UnmarkedSuffix}
+		cmd.Once = command.OnceKey{Key: c.name() + suffixes[int(c.m.applied)%len(suffixes)], Digest: []byte{byte(op)}}
 	}
 	s := c.m.sessions.open(cmd.Session)
 	if s == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // window is what a session remembers of its commands, so that none is applied twice (L4).
@@ -29,6 +30,7 @@ type window struct {
 	done    []span                    // forgotten from floor on: sorted, disjoint, not touching, above floor
 	answers map[uint64]command.Result // by sequence
 	bytes   uint64                    // of the bodies of answers
+	refused []span                    // see window_refusals.go
 }
 
 // span is the sequences from, from+1, ... to-1.
@@ -42,6 +44,7 @@ const maxDone = 4096
 
 // acknowledge forgets the answers that the sender has or does not want any more.
 func (w *window) acknowledge(floor uint64, done []uint64, most uint64) {
+	w.dropRefusals(floor)
 	for _, seq := range done[:min(len(done), maxDone)] {
 		w.forget(seq)
 	}
@@ -105,35 +108,42 @@ func (w *window) forget(seq uint64) {
 		return
 	}
 	w.remove(seq)
-	i := w.find(seq)
-	left := i > 0 && w.done[i-1].to == seq
-	right := i < len(w.done) && w.done[i].from == seq+1
-	switch {
-	case left && right:
-		w.done[i-1].to = w.done[i].to
-		w.done = slices.Delete(w.done, i, i+1)
-	case left:
-		w.done[i-1].to++
-	case right:
-		w.done[i].from--
-	default:
-		w.done = slices.Insert(w.done, i, span{seq, seq + 1})
-	}
+	w.done = withSequence(w.done, seq)
 }
 
-// find returns the first span that starts above seq.
-func (w *window) find(seq uint64) int {
-	return sort.Search(len(w.done), func(i int) bool { return w.done[i].from > seq })
+// withSequence adds seq to sorted spans that lack it.
+func withSequence(spans []span, seq uint64) []span {
+	i := firstAbove(spans, seq)
+	left := i > 0 && spans[i-1].to == seq
+	right := i < len(spans) && spans[i].from == seq+1
+	switch {
+	case left && right:
+		spans[i-1].to = spans[i].to
+		return slices.Delete(spans, i, i+1)
+	case left:
+		spans[i-1].to++
+	case right:
+		spans[i].from--
+	default:
+		return slices.Insert(spans, i, span{seq, seq + 1})
+	}
+	return spans
+}
+
+// firstAbove returns the index of the first span that starts above seq.
+func firstAbove(spans []span, seq uint64) int {
+	return sort.Search(len(spans), func(i int) bool { return spans[i].from > seq })
+}
+
+func hasSequence(spans []span, seq uint64) bool {
+	i := firstAbove(spans, seq)
+	return i > 0 && seq < spans[i-1].to
 }
 
 // forgotten reports whether seq was answered or given up: a copy of it comes too late and
 // must not be carried out, although nobody knows its answer any more (L4).
 func (w *window) forgotten(seq uint64) bool {
-	if seq < w.floor {
-		return true
-	}
-	i := w.find(seq)
-	return i > 0 && seq < w.done[i-1].to
+	return seq < w.floor || hasSequence(w.done, seq)
 }
 
 // seen returns what a copy of seq is answered with.
@@ -171,7 +181,7 @@ const spanRoom = 16
 
 // weight is about what the window takes.
 func (w *window) weight() uint64 {
-	return w.bytes + answerRoom*uint64(len(w.answers)) + spanRoom*uint64(len(w.done))
+	return w.bytes + answerRoom*uint64(len(w.answers)) + spanRoom*uint64(len(w.done)+len(w.refused))
 }
 
 func (w *window) Fields(k *codec.Coder) {
@@ -195,5 +205,8 @@ func (w *window) Fields(k *codec.Coder) {
 			r.Body = table.Clone(r.Body)
 			w.remember(seq, r)
 		}
+	}
+	if k.Has(version.RepeatedRefusals) {
+		codec.List(k, &w.refused)
 	}
 }

@@ -30,6 +30,8 @@ type caller struct {
 	token   string // if it is from Config.TokenFile
 	task    string // the value of taskHeader, which runningTask checks
 
+	idSource string // the value of idSourceHeader
+
 	decoded  proto.Message // see requestOf
 	answer   *share        // set by serveWithin
 	delivery *atomic.Bool  // see deliver
@@ -43,7 +45,7 @@ var errCertificateExpired = refuse(errUnauthenticated, "the client certificate h
 
 // identify authenticates a request. It returns a caller also with an error.
 func (h *Handler) identify(r *http.Request) (c *caller, err error) {
-	c = &caller{addr: r.RemoteAddr, arrived: time.Now(), task: r.Header.Get(taskHeader)}
+	c = &caller{addr: r.RemoteAddr, arrived: time.Now(), task: r.Header.Get(taskHeader), idSource: r.Header.Get(idSourceHeader)}
 	local := isLocalRequest(r)
 
 	switch {

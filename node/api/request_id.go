@@ -15,6 +15,14 @@ import (
 
 const maxRequestID = 256
 
+// idSourceHeader says who chose the ID of a request, because a program may use random UUIDs too.
+const (
+	idSourceHeader = "Clatter-Id-Source"
+
+	automaticID = "automatic" // the client, only for its own retries
+	programID   = "program"
+)
+
 // randomUUID matches the IDs that the clients of all releases generate.
 var randomUUID = regexp.MustCompile(`^(?i)[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)
 
@@ -50,8 +58,7 @@ func checkRequestID(req request) error {
 
 // onceKey returns the cluster's idempotency key for a request, or "" if it has no ID. The key is the
 // caller's alone, and the same on every node and in every release. It begins with the name that the
-// request changes, so that a node whose role has only a prefix may use it. The key of a random UUID
-// is marked, so that plain calls do not use up the once keys of programs.
+// request changes, so that a node whose role has only a prefix may use it.
 func (h *Handler) onceKey(c *caller, name string, req request) (string, error) {
 	if err := checkRequestID(req); err != nil || req.GetRequestId() == "" {
 		return "", err
@@ -61,10 +68,25 @@ func (h *Handler) onceKey(c *caller, name string, req request) (string, error) {
 	}
 	sum := sha256.Sum256([]byte(c.Name + "\x00" + req.GetRequestId()))
 	key := strings.ToValidUTF8(name[:min(len(name), 200)], "") + "/" + base64.RawURLEncoding.EncodeToString(sum[:18])
-	if h.host.ClusterVersion() >= version.Fifth && randomUUID.MatchString(req.GetRequestId()) {
-		key += command.RequestSuffix
+	return key + h.keySuffix(c, req.GetRequestId()), nil
+}
+
+// keySuffix tells the cluster where to store the result of a request, so that plain calls neither use up
+// the once keys of programs nor need room in a full cluster. An unknown source counts as none.
+func (h *Handler) keySuffix(c *caller, id string) string {
+	clusterVersion := h.host.ClusterVersion()
+	knowsSources := clusterVersion >= version.AutomaticRequestIDs
+
+	switch {
+	case knowsSources && strings.EqualFold(c.idSource, automaticID):
+		return command.AutomaticSuffix
+	case clusterVersion < version.Fifth || !randomUUID.MatchString(id):
+		return ""
+	case knowsSources && !strings.EqualFold(c.idSource, programID):
+		return command.UnmarkedSuffix
+	default:
+		return command.RequestSuffix
 	}
-	return key, nil
 }
 
 // onceOption returns a package's OnceKey option if the request has an ID.

@@ -113,6 +113,31 @@ func TestCallsWaitForAWindowThatIsSmallerThanExpected(t *testing.T) {
 	})
 }
 
+func TestCallsWhoseRefusalByTheWindowIsLostWithTheLeaderAreRepeated(t *testing.T) {
+	testsize.LargeRaced(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newWebCluster(t, nearby)
+		count := c.client.Counter("n")
+		require.NoError(t, errorOf(count.Add(t.Context(), 0)))
+		require.NoError(t, c.client.Admin().SetLimit(t.Context(), node.LimitSessionAnswers, 100))
+
+		c.SetLink(c.leader, 3, memnet.Rule{Blocked: true})
+		crashed := make(chan struct{})
+		go func() {
+			defer close(crashed)
+			time.Sleep(20 * time.Millisecond)
+			c.Crash(c.leader)
+		}()
+		allAtOnce(t, 300, func(ctx context.Context, _ int) error { return errorOf(count.Add(ctx, 1)) })
+		<-crashed
+
+		total, err := count.Add(t.Context(), 0)
+		require.NoError(t, err)
+		require.EqualValues(t, 300, total)
+	})
+}
+
 func TestAbandonedLocksAreWithdrawnAsFastAsTheyArrive(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()

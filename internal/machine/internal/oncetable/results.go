@@ -24,6 +24,7 @@ type Results struct {
 	views table.SliceBarrier // of line
 
 	elastic bool // results within MinAge are limited only by their bytes
+	brief   bool // results past MinAge are kept only within 1/briefShare of the bytes
 
 	subjects map[string]*subject // that have results and are not deleted
 	voids    uint64              // deletions of subjects; not part of the state
@@ -35,6 +36,10 @@ const (
 	onceKept = uint64(3600e9)
 	MinAge   = uint64(60e9) // before which no result is dropped
 )
+
+// briefShare keeps automatic results small, because their clients stop repeating a call after 30 s. They are
+// not simply dropped at MinAge, because an ID without a mark may be a program's own.
+const briefShare = 8
 
 func newResults() Results {
 	return Results{byKey: map[string]*onceResult{}, subjects: map[string]*subject{}}
@@ -76,9 +81,9 @@ func (r *onceResult) size() uint64 {
 
 // named carries a command out under its OnceKey. Only success takes the key: after a
 // refusal nothing has happened, and the same call may be made again.
-func (t *Results) named(a *table.Step, c *command.Cmd, execute func() command.Result) command.Result {
+func (t *Results) named(a *table.Step, c *command.Cmd, execute func(automatic bool) command.Result) command.Result {
 	if c.Once.Key == "" {
-		return execute()
+		return execute(false)
 	}
 	if why := c.OnceProblem(); why != "" {
 		return table.Invalid("once key: " + why)
@@ -102,7 +107,7 @@ func (t *Results) named(a *table.Step, c *command.Cmd, execute func() command.Re
 		}
 		return command.Result{Code: command.KeysFull, N: t.limit.OnceKeys}
 	}
-	r := execute()
+	r := execute(t.brief)
 	if r.Code == command.OK {
 		kept := &onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(digest)}, clock: a.Clock, real: a.Now(), result: r}
 		if a.ClusterVersion >= version.Third {
@@ -128,9 +133,14 @@ func digestOf(c *command.Cmd, clusterVersion uint8) []byte {
 // trim forgets the oldest that are at least so old in real time and past MinAge: all of them if more is 0, else as
 // many as make room for that many more. Beyond the entry's budget it forgets two, so the table still shrinks.
 func (t *Results) trim(a *table.Step, age uint64, more int) {
+	most := t.limit.OnceMemory()
+	if t.brief {
+		most /= briefShare
+	}
+
 	n := 0
 	for _, r := range t.line {
-		room := uint64(len(t.line)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceMemory()
+		room := uint64(len(t.line)+more) <= t.limit.OnceKeys && t.bytes < most
 		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.Spend(table.WorkEvict) {
 			break
 		}

@@ -8,50 +8,97 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// Table has the results of the calls that carry a once key.
-//
-// Clients of the API give every write a random ID. From version 5 on, those results have a table of their
-// own, so that they neither evict nor block the keys that programs have chosen.
-type Table struct{ Keys, Requests Results }
+// Table has the results of the calls that carry a once key, in three parts that neither evict nor block
+// each other.
+type Table struct {
+	Keys      Results // of the keys that programs have chosen
+	Requests  Results // of the API's random IDs, from version 5 on
+	Automatic Results // of the IDs that only a client's own retries repeat, from version.AutomaticRequestIDs on
+}
 
 // New returns an empty table, which needs [Table.Attach].
 func New() *Table {
-	t := &Table{Keys: newResults(), Requests: newResults()}
+	t := &Table{Keys: newResults(), Requests: newResults(), Automatic: newResults()}
 	t.Requests.elastic = true
+	t.Automatic.elastic, t.Automatic.brief = true, true
 	return t
 }
 
+func (t *Table) parts() [3]*Results { return [3]*Results{&t.Keys, &t.Requests, &t.Automatic} }
+
 // Attach gives the table the hard limits of its machine.
-func (t *Table) Attach(bounds *command.Bounds) { t.Keys.limit, t.Requests.limit = bounds, bounds }
+func (t *Table) Attach(bounds *command.Bounds) {
+	for _, part := range t.parts() {
+		part.limit = bounds
+	}
+}
 
-// Run carries out a command under its once key, if it has one. Both tables are searched, because
-// a node marks a key only after it has learned of version 5, so a call and its repeat may differ in that.
-func (t *Table) Run(a *table.Step, c *command.Cmd, execute func() command.Result) command.Result {
-	own, other := &t.Keys, &t.Requests
+// Run carries out a command under its once key, if it has one. full reports whether the cluster is full.
+// execute is told whether its result will be stored among the automatic ones.
+//
+// All parts are searched, because a call and its repeat may differ in their marks: a node adds one only
+// after it has learned of the version, and a cluster may fill up between the two.
+func (t *Table) Run(a *table.Step, c *command.Cmd, full func() bool, execute func(automatic bool) command.Result) command.Result {
 	if c.Once.Key == "" || a.ClusterVersion < version.Fifth {
-		return own.named(a, c, execute)
+		return t.Keys.named(a, c, execute)
 	}
+
 	plain := *c
-	if key, marked := strings.CutSuffix(c.Once.Key, command.RequestSuffix); marked && key != "" {
-		plain.Once.Key, own, other = strings.Clone(key), other, own
+	own := t.unmark(&plain.Once, a.ClusterVersion, full)
+
+	holder := own
+	for _, other := range t.parts() {
+		if other == own {
+			continue
+		}
+		other.trim(a, onceKept, 0)
+		if other.byKey[plain.Once.Key].replayable() {
+			holder = other
+		}
 	}
-	other.trim(a, onceKept, 0)
-	if other.byKey[plain.Once.Key].replayable() {
-		own = other
-	}
-	return own.named(a, &plain, execute)
+	return holder.named(a, &plain, execute)
 }
 
-// Void ends the replay of the results that concern a name, in both tables.
+// unmark removes the suffix of a key, and returns the part that takes a new result of it.
+func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, full func() bool) *Results {
+	cut := func(suffix string) bool {
+		key, marked := strings.CutSuffix(once.Key, suffix)
+		if !marked || key == "" {
+			return false
+		}
+		once.Key = strings.Clone(key)
+		return true
+	}
+
+	switch {
+	case cut(command.RequestSuffix):
+		return &t.Requests
+	case clusterVersion < version.AutomaticRequestIDs:
+		return &t.Keys
+	case cut(command.AutomaticSuffix):
+		return &t.Automatic
+	case !cut(command.UnmarkedSuffix):
+		return &t.Keys
+	case full():
+		return &t.Automatic
+	default:
+		return &t.Requests
+	}
+}
+
+// Void ends the replay of the results that concern a name, in all parts.
 func (t *Table) Void(kind, name string) {
-	t.Keys.void(kind, name)
-	t.Requests.void(kind, name)
+	for _, part := range t.parts() {
+		part.void(kind, name)
+	}
 }
 
-// Check verifies the invariants of both tables at a cluster time.
+// Check verifies the invariants of all parts at a cluster time.
 func (t *Table) Check(clock uint64) error {
-	if err := t.Keys.check(clock); err != nil {
-		return err
+	for _, part := range t.parts() {
+		if err := part.check(clock); err != nil {
+			return err
+		}
 	}
-	return t.Requests.check(clock)
+	return nil
 }

@@ -61,6 +61,12 @@ func (b *builder) onceKeys() {
 			Digest: value(i, 32),
 		}
 	}
+	for i := 0; i < many && b.version >= version.AutomaticRequestIDs; i++ {
+		b.add(b.app, command.OpAdd, &command.Add{Name: "aged/automatic", Delta: 1}).Once = command.OnceKey{
+			Key:    name("automatic", i) + command.AutomaticSuffix,
+			Digest: value(i, 32),
+		}
+	}
 	b.add(b.app, command.OpDeleteQueue, &command.DeleteQueue{Queue: "deleted", Force: true})
 	b.commit()
 }

@@ -2,6 +2,7 @@ package aged
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // proof opens every session that can be resumed.
@@ -47,4 +48,10 @@ func (b *builder) sessions() {
 	b.do(b.app, command.OpBounds, &command.Bounds{Counters: 1})
 	unacknowledged(command.OpAdd, &command.Add{Name: "refused", Delta: 1}, command.Full)
 	b.do(b.app, command.OpBounds, &command.Bounds{Counters: 100_000})
+
+	if b.version >= version.RepeatedRefusals {
+		b.do(b.app, command.OpBounds, &command.Bounds{Outstanding: 2})
+		unacknowledged(command.OpAdd, &command.Add{Name: "aged/slow", Delta: 1}, command.WindowFull)
+		b.do(b.app, command.OpBounds, &command.Bounds{Outstanding: 4096})
+	}
 }

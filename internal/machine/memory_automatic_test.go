@@ -1,0 +1,127 @@
+package machine
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// visit increments a counter that exists under a request ID, whose key has the length of the API's.
+func (c *bulk) visit(cmd command.Cmd, id int, suffix string) command.Result {
+	cmd.Once = command.OnceKey{Key: fmt.Sprintf("visits/%024d%s", id, suffix), Digest: make([]byte, 16)}
+	return c.send(cmd, command.OpAdd, &command.Add{Name: "visits", Delta: 1})
+}
+
+func (c *bulk) visits() int { return int(c.m.counters.values["visits"]) }
+
+// Clients of 0.7.0 send the second mark.
+var automaticSuffixes = []string{command.AutomaticSuffix, command.UnmarkedSuffix}
+
+func TestAFullClusterAdmitsAutomaticIDsAndKeepsThoseOfPrograms(t *testing.T) {
+	const own, perSecond, seconds = 200, 10, 900 // 10 a second are 160 at 64 MiB
+
+	for _, suffix := range automaticSuffixes {
+		t.Run(suffix, func(t *testing.T) {
+			c := newReserveBulk(t, version.AutomaticRequestIDs)
+			ownSuffixes := []string{"", command.RequestSuffix, command.UnmarkedSuffix}
+			for id := range own {
+				c.visit(ordinary, -1-id, ownSuffixes[id%3])
+			}
+			c.fillWithEmptyTasks(forWork, command.TaskSpec{})
+			require.Equal(t, command.Full, c.visit(ordinary, -1-own, command.RequestSuffix).Code)
+			stored := c.m.storedMemory()
+
+			var afterTwoMinutes uint64
+			for id := range perSecond * seconds {
+				c.clock += second / perSecond
+				require.Equal(t, command.OK, c.visit(ordinary, id, suffix).Code, id)
+				require.Equal(t, command.OK, c.visit(ordinary, max(id-59*perSecond, 0), suffix).Code, "a repeat after 59 s")
+				if id == 120*perSecond {
+					afterTwoMinutes = c.m.memory()
+				}
+			}
+			for id := range own {
+				require.Equal(t, command.OK, c.visit(ordinary, -1-id, ownSuffixes[id%3]).Code)
+			}
+
+			require.Equal(t, own+perSecond*seconds, c.visits(), "no repeat has had an effect")
+			require.InDelta(t, stored, c.m.storedMemory(), 200, "the shares are untouched")
+			require.InDelta(t, afterTwoMinutes, c.m.memory(), 1000)
+			require.NoError(t, c.m.Check())
+		})
+	}
+}
+
+func TestAutomaticIDsDoNotFillACluster(t *testing.T) {
+	for _, suffix := range automaticSuffixes {
+		c := newReserveBulk(t, version.AutomaticRequestIDs)
+		c.visit(ordinary, -1, "")
+		c.admitted(ordinary, "tasks")
+		c.do(c.owner, command.OpBounds, &command.Bounds{Memory: testMemory + testMemory/50})
+
+		for id := range 2000 {
+			c.clock += second / 5
+			require.Equal(t, command.OK, c.visit(forWork, id, suffix).Code)
+		}
+		require.Positive(t, c.admitted(ordinary, "tasks"), suffix)
+	}
+}
+
+func TestARareAutomaticIDKeepsItsHourInAFullCluster(t *testing.T) {
+	c := newReserveBulk(t, version.AutomaticRequestIDs)
+	c.visit(ordinary, -1, "")
+	c.fillWithEmptyTasks(forWork, command.TaskSpec{})
+
+	for id := range 59 {
+		c.clock += 60 * second
+		c.visit(ordinary, id, command.UnmarkedSuffix)
+	}
+	c.visit(ordinary, 0, command.UnmarkedSuffix)
+	require.Equal(t, 1+59, c.visits())
+}
+
+func TestAutomaticIDsAndAllOtherWritersStayWithinTheMemoryLimit(t *testing.T) {
+	flood := func(c *bulk) (n int) {
+		for c.visit(forWork, n, command.AutomaticSuffix).Code == command.OK {
+			n++
+		}
+		return n
+	}
+
+	accepted := map[bool]int{}
+	for _, idsFirst := range []bool{true, false} {
+		c := newReserveBulk(t, version.AutomaticRequestIDs)
+		c.visit(ordinary, -1, "")
+		c.fillResults()
+
+		if idsFirst {
+			accepted[idsFirst] = flood(c)
+		}
+		for _, filler := range []string{"tasks", "small_keys", "fences", "workers", "buckets"} {
+			c.admitted(forOperator, filler)
+		}
+		if !idsFirst {
+			accepted[idsFirst] = flood(c)
+		}
+
+		require.LessOrEqual(t, c.m.memory(), uint64(testMemory))
+		require.Less(t, c.m.tasks.ResultMemory(), 9*c.m.memoryPart(), "finished tasks have lent the room")
+		require.NoError(t, c.m.Check())
+		require.Equal(t, command.OK, c.restoreFrom(t, c).Code)
+		require.Equal(t, accepted[idsFirst], c.m.onceKeys.Automatic.Len(), "a backup has them")
+	}
+	require.Greater(t, accepted[false], accepted[true]*3/4, "a full cluster takes nearly as many in a minute")
+}
+
+func TestADeletionVoidsTheResultOfAnAutomaticID(t *testing.T) {
+	c := newReserveBulk(t, version.AutomaticRequestIDs)
+	c.visit(ordinary, 1, command.AutomaticSuffix)
+	c.do(c.owner, command.OpDelete, &command.Delete{Kind: command.RecordCounter, Name: "visits"})
+
+	c.visit(ordinary, 1, command.AutomaticSuffix)
+	require.Equal(t, 1, c.visits())
+}
