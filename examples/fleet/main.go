@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log"
 	"net/http"
 	"time"
@@ -16,21 +17,44 @@ import (
 func main() {
 	cfg, err := node.ConfigFromEnv()
 	if err == nil {
-		err = node.Run(context.Background(), cfg, work, lead, serve) // until SIGTERM, and at most 25 s more
+		err = node.Run(context.Background(), cfg, schedule, work, lead, serve) // until SIGTERM, and at most 25 s more
 	}
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-// work writes one report a minute, on whichever instance is free.
-func work(ctx context.Context, n *node.Node) error {
-	reports, err := workqueue.Open[time.Time](n, "reports", workqueue.Config{Timeout: time.Minute})
+func openReports(n *node.Node) (*workqueue.Queue[time.Time], error) {
+	return workqueue.Open[time.Time](n, "reports", workqueue.Config{Timeout: time.Minute})
+}
+
+// schedule asks for one report a minute. A full cluster refuses a new schedule, which must not stop the workers.
+func schedule(ctx context.Context, n *node.Node) error {
+	reports, err := openReports(n)
 	if err != nil {
 		return err
 	}
+
 	payload := func(tick time.Time) time.Time { return tick }
-	if err := reports.Cron(ctx, "minutely", workqueue.Every(time.Minute), payload, workqueue.RunOnce); err != nil {
+	for {
+		err := reports.Cron(ctx, "minutely", workqueue.Every(time.Minute), payload, workqueue.RunOnce)
+		if !errors.Is(err, workqueue.ErrFull) {
+			return err
+		}
+
+		log.Println("the schedule waits for room:", err)
+		select {
+		case <-time.After(30 * time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// work writes the reports, on whichever instance is free.
+func work(ctx context.Context, n *node.Node) error {
+	reports, err := openReports(n)
+	if err != nil {
 		return err
 	}
 	return reports.Handle(ctx, func(_ context.Context, t *workqueue.Task[time.Time]) error {

@@ -26,6 +26,7 @@ func TestThreeInstancesHaveOneLeaderAndWriteOneReportAMinute(t *testing.T) {
 
 		var parts sync.WaitGroup
 		for i := range 3 {
+			parts.Go(func() { _ = schedule(ctx, c.Node(i)) })
 			parts.Go(func() { _ = work(ctx, c.Node(i)) })
 			parts.Go(func() { _ = lead(ctx, c.Node(i)) })
 		}

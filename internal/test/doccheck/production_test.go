@@ -12,7 +12,7 @@ import (
 func TestTheProductionPageShowsTheWholeFleetExample(t *testing.T) {
 	source, err := fs.ReadFile(checkout, "examples/fleet/main.go")
 	require.NoError(t, err)
-	require.LessOrEqual(t, strings.Count(string(source), "\n"), 60)
+	require.LessOrEqual(t, strings.Count(string(source), "\n"), 85)
 	_, afterImports, _ := strings.Cut(string(source), "\n)\n\n")
 	require.Equal(t, afterImports, readPage(t, "docs/production.md").blocks[0].text)
 }
