@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"math"
 	"strings"
 	"time"
 
@@ -11,6 +12,12 @@ import (
 
 // SagaPrefix begins the keys and the queues of package saga.
 const SagaPrefix = "clatter.saga/"
+
+// oncePrefix begins the keys in which package once stores its results.
+const oncePrefix = "clatter.once/"
+
+// ExpiryHorizon is the time within which a record must expire to count as [Expiring].
+const ExpiryHorizon = time.Hour
 
 const (
 	occupancyPage = 4096     // keys that one call of AddKeyOccupancy visits
@@ -31,8 +38,27 @@ type Occupancy struct {
 
 	Queues             map[string]QueueOccupancy
 	Runs, FinishedRuns map[string]int64 // by saga
+	Windows            map[string]int64 // by queue, the unique keys of finished tasks
 	Keys               int64            // all other keys
-	Expiring           int64            // the keys and finished runs that expire within an hour
+	OnceResults        int64            // the part of Keys that package once has stored
+	CallResults        int64            // the results of calls with a OnceKey or a request ID
+
+	Clock         time.Duration // cluster time
+	ExpiringKeys  Expiring      // including finished runs
+	EndingWindows Expiring      // estimated from a sample
+}
+
+// Expiring sums records that expire within [ExpiryHorizon].
+type Expiring struct {
+	Bytes       int64
+	ByteSeconds float64 // each record's bytes times the seconds that it has left
+}
+
+func (e *Expiring) add(bytes int64, left time.Duration) {
+	if left <= ExpiryHorizon {
+		e.Bytes += bytes
+		e.ByteSeconds += float64(bytes) * left.Seconds()
+	}
 }
 
 // Occupancy returns nil, in constant time, unless the cluster is full. [Machine.AddKeyOccupancy] completes the result.
@@ -42,14 +68,23 @@ func (m *Machine) Occupancy() *Occupancy {
 	}
 
 	used := m.sharedMemory()
-	return &Occupancy{
+	o := &Occupancy{
 		Limit: int64(m.limit.Memory), Stored: int64(m.storedMemory()),
 		Excess:         int64(used + table.Allocated(command.MaxTxnBytes) - m.memoryFor(command.BacklogShare, command.NoHeadroom)),
 		RefusesSteps:   used+largestRun > m.memoryFor(command.DataShare, command.WorkHeadroom),
 		RefusesFanOuts: used+command.MaxTxnBytes > m.memoryFor(command.BacklogShare, command.WorkHeadroom),
 		Queues:         m.tasks.Occupancy(m.clock, m.wall),
 		Runs:           map[string]int64{}, FinishedRuns: map[string]int64{},
+		CallResults: m.callResultMemory(),
+		Clock:       time.Duration(m.clock),
 	}
+	o.Windows = m.tasks.WindowOccupancy(m.now(), o.EndingWindows.add)
+	return o
+}
+
+func (m *Machine) callResultMemory() int64 {
+	keys, requests := &m.onceKeys.Keys, &m.onceKeys.Requests
+	return int64(table.Allocated(keys.Bytes()+requests.Bytes())) + int64(keys.Len()+requests.Len())*onceMemory
 }
 
 // AddKeyOccupancy adds one page of keys to o, so that entries can be applied between the pages. It
@@ -63,8 +98,11 @@ func (m *Machine) AddKeyOccupancy(o *Occupancy, from string) (next string) {
 		visited++
 
 		size := int64(table.Allocated(recordSize(r)) + keyMemory)
-		if r.Due != 0 && r.Left(m.clock, m.now()) <= uint64(time.Hour) {
-			o.Expiring += size
+		if r.Due != 0 {
+			o.ExpiringKeys.add(size, time.Duration(min(r.Left(m.clock, m.now()), math.MaxInt64)))
+		}
+		if strings.HasPrefix(r.Key, oncePrefix) {
+			o.OnceResults += size
 		}
 
 		rest, ofSaga := strings.CutPrefix(r.Key, SagaPrefix)

@@ -10,6 +10,9 @@ import (
 	"github.com/clatter-go/clatter/node/internal/stuck"
 )
 
+// oncePrefix is once.Prefix.
+const oncePrefix = "clatter.once/"
+
 // checkStuck reports a cluster that does not drain at its limit on memory, and returns whether it did.
 // One replica's word is enough, because another may have started too recently to know.
 func (e *examination) checkStuck(memory node.LimitUsage) bool {
@@ -56,9 +59,28 @@ func harmlessStep(h stuck.Holder) string {
 	case h.Cause == stuck.Unfinished:
 		return "Look for errors in the workers' logs and with " + Command("tasks list", queue) + "."
 	case h.Kind == stuck.DeadTasks:
-		return "Read the errors with " + Command("tasks list --state dead", queue) + ", fix their cause, and run " + Command("tasks redrive", queue) + "."
+		return redriveStep(h)
+	case h.Kind == stuck.UniqueWindows:
+		return "Wait until the Unique windows end, and give new tasks shorter ones; purging tasks does not free their keys."
+	case h.Notable(h.OnceResults):
+		return "Wait until the results of once.Do expire, and give new ones a shorter once.Retain than before; the default is 24 hours."
+	case h.Notable(h.CallResults):
+		return "The results of calls with a OnceKey or a request ID are kept for an hour, so send fewer such calls."
 	}
 	return ""
+}
+
+// redriveStep advises on dead tasks. A redrive takes either those that have failed or those that have expired.
+func redriveStep(h stuck.Holder) string {
+	var steps []string
+	if h.Notable(h.Bytes - h.Expired) {
+		steps = append(steps, "Read the errors with "+Command("tasks list --state dead", h.Name)+
+			", fix their cause, and run "+Command("tasks redrive", h.Name)+".")
+	}
+	if h.Notable(h.Expired) {
+		steps = append(steps, "If the expired tasks should still run, start their workers and run "+Command("tasks redrive --expired", h.Name)+".")
+	}
+	return strings.Join(steps, " ")
 }
 
 // raiseStep advises a higher limit, which is harmless only if every replica has the memory for it.
@@ -90,9 +112,25 @@ func lastResort(h stuck.Holder) string {
 		return "As a last resort, undo runs as 'clatter sagas abort --help' describes."
 	case stuck.FinishedRuns:
 		return "Lower the saga's Retain, so that later runs are deleted sooner."
+	case stuck.UniqueWindows:
+		return "Only deleting the queue frees the unique keys sooner, and duplicates of its tasks are then accepted. " +
+			"As a last resort, stop its workers and delete it as 'clatter queues delete --help' describes."
 	case stuck.Keys:
-		return "If a program leaks keys, fix it, and delete them as 'clatter kv del --help' describes."
+		return deleteKeysStep(h)
 	default:
 		return Command("limits list") + " counts the other records."
 	}
+}
+
+// deleteKeysStep is the last resort for keys, of which the results of package once are no leak.
+func deleteKeysStep(h stuck.Holder) string {
+	var steps []string
+	if h.Notable(h.Bytes - h.OnceResults) {
+		steps = append(steps, "If a program leaks keys, fix it, and delete them as 'clatter kv del --help' describes.")
+	}
+	if h.Notable(h.OnceResults) {
+		steps = append(steps, "As a last resort, delete results under the prefix "+oncePrefix+
+			" as 'clatter kv del --help' describes; a repeated call then runs its function again.")
+	}
+	return strings.Join(steps, " ")
 }

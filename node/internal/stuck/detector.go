@@ -1,8 +1,3 @@
-// Package stuck tells a full cluster that cannot drain from one that drains slowly. It does no I/O.
-// Each replica has a [Detector], whose [Report] the log, the metrics and the doctor share.
-//
-// Refusals and starts of attempts prove nothing, because both kinds of cluster have them. What counts is
-// how much of the memory belongs to work that finishes. docs/reference/memory.md states the rules.
 package stuck
 
 import (
@@ -28,10 +23,12 @@ const (
 // Detector follows one full cluster. The zero value is ready.
 type Detector struct {
 	now      time.Duration // for which the cluster has been observed as full
-	moved    time.Duration // when memory outside tasks was last freed
+	moved    time.Duration // when memory outside tasks was last freed for good
+	renewed  time.Duration // when records that expire soon were last added or extended
 	clearing time.Duration // when a queue last worked off a backlog that gets no new tasks
 	sourced  time.Duration // when new tasks could last have come from producers, or from a first stage that advances
-	data     int64         // a recent low of the memory outside tasks
+	lasting  level         // of the memory outside tasks, without the keys that expire soon
+	expiring countdown
 	queues   map[string]queue
 }
 
@@ -41,6 +38,8 @@ type queue struct {
 	finished  time.Duration // a task succeeded or was removed
 	worked    time.Duration // likewise, or the queue was merely slow
 	attempted time.Duration // 0 if no attempt was seen
+	refused   time.Duration // 0 if no attempt was seen to end with a refusal
+	snoozed   time.Duration // 0 if no handler was seen to snooze
 	refilled  time.Duration // it got new tasks
 	purged    time.Duration // the dead tasks became fewer
 }
@@ -64,7 +63,7 @@ func (d *Detector) Observe(o *machine.Occupancy) *Report {
 	d.followData(o)
 
 	memory := d.divide(o)
-	if !d.recent(d.sourced) && slices.ContainsFunc(memory.idle, Holder.mayRepeatSubmits) {
+	if !d.recent(d.sourced) && slices.ContainsFunc(memory.idle, d.mayRepeatSubmits) {
 		memory.moving = 0 // what finishes is only submitted again
 	}
 
@@ -97,6 +96,12 @@ func (d *Detector) followQueues(o *machine.Occupancy) {
 		if (isSlow(name, o) || is.Saves > was.Saves) && d.now-q.finished < slowestTask {
 			q.worked = d.now
 		}
+		if is.Refusals > was.Refusals {
+			q.refused = d.now
+		}
+		if is.Snoozes > was.Snoozes {
+			q.snoozed = d.now
+		}
 		if is.Running > 0 || is.LastReturned > was.LastReturned {
 			q.attempted = d.now
 		}
@@ -127,23 +132,4 @@ func isSlow(name string, o *machine.Occupancy) bool {
 	}
 	q := o.Queues[name]
 	return !q.Paused && max(q.OldestRunning, q.StartInterval) >= slowTask
-}
-
-// followData notices that keys or other records are being deleted. It ignores small ups and downs.
-func (d *Detector) followData(o *machine.Occupancy) {
-	switch data := dataBytes(o); {
-	case data <= d.data-smallBytes:
-		d.data, d.moved = data, d.now
-	case data >= d.data+o.Limit/notableShare:
-		d.data = data
-	}
-}
-
-// dataBytes returns the memory outside tasks.
-func dataBytes(o *machine.Occupancy) int64 {
-	n := o.Stored
-	for _, q := range o.Queues {
-		n -= q.Bytes + q.DeadBytes
-	}
-	return n
 }

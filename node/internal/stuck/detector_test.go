@@ -21,6 +21,8 @@ func replay(d *Detector, span time.Duration, at history) (stuck time.Duration, l
 	for now := time.Duration(0); now < span; now += Interval {
 		o := at(uint64(now / time.Minute))
 		o.Limit, o.Stored = 64*mib, o.Stored+o.Keys+o.Runs["s"]+o.FinishedRuns["s"]
+		o.Stored += o.Windows["q"]
+		o.Clock = time.Hour + now
 		for _, q := range o.Queues {
 			o.Stored += q.Bytes + q.DeadBytes
 		}
@@ -52,7 +54,7 @@ func refilled(refusesFanOuts bool, savesPerMinute uint64) history {
 	return func(m uint64) machine.Occupancy {
 		return machine.Occupancy{RefusesFanOuts: refusesFanOuts, Queues: queues{
 			"mail":     {Bytes: 48 * mib, Unfinished: 1000, Succeeded: m},
-			"loops":    {Bytes: mib, Running: 1},
+			"loops":    {Bytes: mib, Running: 1, Refusals: 9 * m},
 			"campaign": {Bytes: 400, Running: 1, Saves: m * savesPerMinute},
 		}}
 	}
@@ -79,7 +81,7 @@ func TestAClusterThatDrainsSlowlyIsNeverStuck(t *testing.T) {
 		"producers refill a queue": refilled(false, 0),
 		"a fan-out with a cursor":  refilled(true, 1),
 		"keys are being deleted":   func(m uint64) machine.Occupancy { return machine.Occupancy{Keys: 49*mib - int64(m)*20_000} },
-		"keys expire soon":         always(machine.Occupancy{Keys: 49 * mib, Expiring: 20 * mib}),
+		"keys expire soon":         always(machine.Occupancy{Keys: 49 * mib, ExpiringKeys: machine.Expiring{Bytes: 20 * mib}}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			stuck, _ := replay(new(Detector), 100*time.Minute, at)
@@ -104,7 +106,7 @@ func TestAStuckClusterIsReportedWithItsHolders(t *testing.T) {
 			return o
 		},
 		`Queue "a\n\x1b" holds 40.0 MiB, and no worker starts its tasks. Keys hold 9.0 MiB.`: always(machine.Occupancy{
-			Keys: 9 * mib, Expiring: 9 * mib, Queues: queues{"a\n\x1b": {Bytes: 40 * mib, Ready: 1}},
+			Keys: 9 * mib, ExpiringKeys: machine.Expiring{Bytes: 9 * mib}, Queues: queues{"a\n\x1b": {Bytes: 40 * mib, Ready: 1}},
 		}),
 		`Queue "q" holds 49.0 MiB, and no worker starts its tasks.`: func(m uint64) machine.Occupancy {
 			o := only(machine.QueueOccupancy{Ready: 1})

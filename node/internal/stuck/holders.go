@@ -12,7 +12,7 @@ import (
 // division is the memory of a full cluster, by its prospects.
 type division struct {
 	moving int64 // that workers are freeing
-	timed  int64 // that only time frees: keys that expire, and the deferred tasks of queues that move
+	timed  int64 // that only time frees: keys and windows that end soon, and the deferred tasks of queues that move
 	idle   []Holder
 }
 
@@ -25,7 +25,7 @@ func (v *division) add(h Holder, moves bool) {
 }
 
 func (d *Detector) divide(o *machine.Occupancy) division {
-	v := division{timed: o.Expiring}
+	v := division{timed: d.freedSoon(o)}
 
 	sagas := map[string]int64{}
 	maps.Copy(sagas, o.Runs)
@@ -39,7 +39,7 @@ func (d *Detector) divide(o *machine.Occupancy) division {
 			q.Bytes -= q.DeferredBytes
 		}
 		v.add(Holder{Kind: Queue, Name: name, Bytes: q.Bytes, Cause: d.cause(q)}, d.moves(q))
-		v.add(Holder{Kind: DeadTasks, Name: name, Bytes: q.DeadBytes}, d.recent(q.purged))
+		v.add(Holder{Kind: DeadTasks, Name: name, Bytes: q.DeadBytes, Expired: q.ExpiredBytes}, d.recent(q.purged))
 	}
 
 	rest := dataBytes(o) - o.Keys
@@ -52,9 +52,13 @@ func (d *Detector) divide(o *machine.Occupancy) division {
 		v.add(Holder{Kind: FinishedRuns, Name: name, Bytes: bytes}, false)
 		rest -= bytes
 	}
+	for name, bytes := range o.Windows {
+		v.add(Holder{Kind: UniqueWindows, Name: name, Bytes: bytes}, false)
+		rest -= bytes
+	}
 
-	v.add(Holder{Kind: Keys, Bytes: o.Keys}, false)
-	v.add(Holder{Kind: Other, Bytes: rest}, false)
+	v.add(Holder{Kind: Keys, Bytes: o.Keys, OnceResults: o.OnceResults}, false)
+	v.add(Holder{Kind: Other, Bytes: rest, CallResults: min(o.CallResults, rest)}, false)
 	return v
 }
 
@@ -78,8 +82,29 @@ func (d *Detector) cause(q queue) Cause {
 // dueLater reports whether h is a queue whose tasks only wait, which is no fault.
 func (h Holder) dueLater() bool { return h.Kind == Queue && h.Cause == Waiting }
 
-// mayRepeatSubmits reports whether h is a backlog whose attempts run without finishing or saving a cursor.
-func (h Holder) mayRepeatSubmits() bool { return h.Cause == Unfinished && h.Bytes >= smallBytes }
+// mayRepeatSubmits reports whether h is a backlog whose attempts are refused, and neither finish nor save a cursor.
+func (d *Detector) mayRepeatSubmits(h Holder) bool {
+	if h.Cause != Unfinished || h.Bytes < smallBytes {
+		return false
+	}
+
+	q := d.queues[h.Name]
+	if h.Kind == Saga {
+		q = d.queues[machine.SagaPrefix+h.Name]
+	}
+	// A handler may answer a refusal with a snooze of its own, so snoozes count unless the new tasks have another source.
+	return d.recent(q.refused) || (d.recent(q.snoozed) && !d.fanOutAdvances())
+}
+
+// fanOutAdvances reports whether a queue finishes tasks although some of its attempts are refused or put off.
+func (d *Detector) fanOutAdvances() bool {
+	for _, q := range d.queues {
+		if d.recent(q.finished) && (d.recent(q.refused) || d.recent(q.snoozed)) {
+			return true
+		}
+	}
+	return false
+}
 
 func backlogBytes(holders []Holder) (n int64) {
 	for _, h := range holders {

@@ -21,6 +21,11 @@ type Holder struct {
 	Bytes int64  `json:"bytes"`
 	Cause Cause  `json:"cause,omitempty"` // of a Queue or Saga
 
+	// These parts of Bytes need advice of their own. They are no kinds, which the doctor of 0.7.0 would not know.
+	Expired     int64 `json:"expired_bytes,omitempty"`      // of DeadTasks, those that have missed their deadline
+	OnceResults int64 `json:"once_results_bytes,omitempty"` // of Keys, the results of package once
+	CallResults int64 `json:"call_results_bytes,omitempty"` // of Other, the results of calls with a OnceKey or a request ID
+
 	// More and MoreBytes describe the smaller holders of this kind and cause.
 	More      int   `json:"more,omitempty"`
 	MoreBytes int64 `json:"more_bytes,omitempty"`
@@ -31,12 +36,13 @@ type Kind string
 
 // The kinds are also the values of a metric's label.
 const (
-	Queue        Kind = "queue"
-	Saga         Kind = "saga"
-	DeadTasks    Kind = "dead_tasks"
-	FinishedRuns Kind = "finished_runs"
-	Keys         Kind = "keys"
-	Other        Kind = "other"
+	Queue         Kind = "queue"
+	Saga          Kind = "saga"
+	DeadTasks     Kind = "dead_tasks"
+	FinishedRuns  Kind = "finished_runs"
+	UniqueWindows Kind = "unique_windows" // the unique keys of a queue's finished tasks
+	Keys          Kind = "keys"
+	Other         Kind = "other"
 )
 
 // Cause says why a backlog does not shrink.
@@ -59,16 +65,33 @@ var causeTexts = map[Cause]string{
 
 func (h Holder) total() int64 { return h.Bytes + h.MoreBytes }
 
+// Notable reports whether a part of the holder's bytes is large enough for a mention and for advice.
+func (h Holder) Notable(part int64) bool { return part > 0 && part >= h.Bytes/8 }
+
 // String describes the holders in whole sentences.
 func (r *Report) String() string {
 	var sentences []string
 	for _, h := range r.Holders {
 		sentences = append(sentences, h.subject()+" "+mebibytes(h.Bytes)+causeTexts[h.Cause]+".")
+		if what, bytes := h.part(); h.Notable(bytes) {
+			sentences = append(sentences, fmt.Sprintf("Of that, %s are %s.", mebibytes(bytes), what))
+		}
 		if h.MoreBytes >= smallBytes {
 			sentences = append(sentences, fmt.Sprintf("Another %s are in %d more of that kind.", mebibytes(h.MoreBytes), h.More))
 		}
 	}
 	return strings.Join(sentences, " ")
+}
+
+func (h Holder) part() (what string, bytes int64) {
+	switch h.Kind {
+	case DeadTasks:
+		return "expired tasks", h.Expired
+	case Keys:
+		return "results of once.Do", h.OnceResults
+	default:
+		return "results of calls with a OnceKey or a request ID", h.CallResults
+	}
 }
 
 func (h Holder) subject() string {
@@ -81,6 +104,8 @@ func (h Holder) subject() string {
 		return "The dead tasks of queue " + name + " hold"
 	case FinishedRuns:
 		return "The finished runs of saga " + name + " hold"
+	case UniqueWindows:
+		return "The unique keys of the finished tasks of queue " + name + " hold"
 	case Keys:
 		return "Keys hold"
 	default:

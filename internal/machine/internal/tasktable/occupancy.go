@@ -1,6 +1,7 @@
 package tasktable
 
 import (
+	"math"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -10,11 +11,16 @@ import (
 // QueueOccupancy is the estimated memory of a queue, and the signs that its tasks are being worked on.
 type QueueOccupancy struct {
 	Bytes, DeadBytes int64 // of the unfinished and of the dead tasks
+	ExpiredBytes     int64 // about the part of DeadBytes whose tasks have missed their deadline
 	DeferredBytes    int64 // about the part of Bytes whose first attempt waits for a time or for other tasks
 
 	Unfinished, Ready, Running, Dead, Succeeded uint64
 
-	Saves         uint64 // new checkpoints since this replica loaded its state
+	// These count since this replica loaded its state.
+	Saves    uint64 // new checkpoints
+	Refusals uint64 // attempts that a full cluster has ended, as far as their ends show it
+	Snoozes  uint64 // attempts that their handler has put off
+
 	Paused        bool
 	LastReturned  command.Token // the latest claim of a task that has since been delayed
 	OldestRunning time.Duration
@@ -43,11 +49,19 @@ func (t *Table) Occupancy(clock uint64, wall int64) map[string]QueueOccupancy {
 func (q *queue) occupancy(clock uint64) QueueOccupancy {
 	o := QueueOccupancy{
 		Ready: q.count[command.StateReady], Running: q.count[command.StateRunning], Dead: q.count[command.StateDead],
-		Succeeded: q.succeeded, Saves: q.saves, Paused: q.paused,
+		Succeeded: q.succeeded, Paused: q.paused,
+		Saves: q.observed.saves, Refusals: q.observed.refusals, Snoozes: q.observed.snoozes,
 	}
 	o.Unfinished = q.unstarted() + o.Running
-	o.Bytes = int64(table.Allocated(q.pending+o.Unfinished*taskRoom+uint64(q.indexBytes)) + o.Unfinished*taskMemory)
-	o.DeadBytes = int64(table.Allocated(q.shares[letterPool].weight()+q.shares[expiredPool].weight()) + o.Dead*taskMemory)
+
+	beside := uint64(q.indexBytes-q.observed.outliving) + q.observed.asides[unfinishedHolder]
+	o.Bytes = int64(table.Allocated(q.pending+o.Unfinished*taskRoom+beside) + o.Unfinished*taskMemory)
+
+	letters, expired := q.shares[letterPool].weight(), q.shares[expiredPool].weight()
+	o.DeadBytes = int64(table.Allocated(letters+expired+q.observed.asides[deadHolder]) + o.Dead*taskMemory)
+	if expired > 0 {
+		o.ExpiredBytes = int64(float64(o.DeadBytes) * (float64(expired) / float64(letters+expired)))
+	}
 	if q.deferred > 0 {
 		o.DeferredBytes = int64(float64(o.Bytes) * float64(q.deferred) / float64(q.pending+o.Unfinished*taskRoom))
 	}
@@ -61,4 +75,38 @@ func (q *queue) occupancy(clock uint64) QueueOccupancy {
 		o.StartInterval = time.Duration(q.settings.Every)
 	}
 	return o
+}
+
+const (
+	windowSamples = 4096       // about how many unique keys WindowOccupancy visits, beside one for each queue
+	sampleStep    = 2654435761 // a prime above any number of keys, which scatters the samples over a heap
+)
+
+// WindowOccupancy returns, by queue, the memory of the unique keys that finished tasks hold until their windows
+// end. It also calls each for a sample of them, with the time that is left and the memory that the key stands for.
+func (t *Table) WindowOccupancy(now uint64, each func(bytes int64, left time.Duration)) map[string]int64 {
+	all := map[string]int64{}
+	var sample []*unique
+	for name, q := range t.queues {
+		if q.observed.outliving == 0 {
+			continue
+		}
+		all[name] = int64(table.Allocated(uint64(q.observed.outliving)))
+
+		var sampled int64
+		sample = sample[:0]
+		n := uint64(len(q.windows.keys))
+		for i := range min(n, n*windowSamples/t.uniques+1) {
+			if u := q.windows.keys[(i+1)*sampleStep%n]; u.outlives {
+				sample = append(sample, u)
+				sampled += u.memory()
+			}
+		}
+
+		for _, u := range sample {
+			until := t.corrections.until(u)
+			each(all[name]*u.memory()/sampled, time.Duration(min(until-min(until, now), math.MaxInt64)))
+		}
+	}
+	return all
 }

@@ -1,0 +1,96 @@
+package stuck
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+func expiringIn(bytes int64, minutes uint64) machine.Expiring {
+	return machine.Expiring{Bytes: bytes, ByteSeconds: float64(bytes) * 60 * float64(minutes)}
+}
+
+func TestASmallCacheHidesNoIdleHolder(t *testing.T) {
+	holders := map[Kind]func(bytes int64) machine.Occupancy{
+		Queue:         func(n int64) machine.Occupancy { return machine.Occupancy{Queues: queues{"q": {Bytes: n, Ready: 1}}} },
+		DeadTasks:     func(n int64) machine.Occupancy { return machine.Occupancy{Queues: queues{"q": {DeadBytes: n}}} },
+		FinishedRuns:  func(n int64) machine.Occupancy { return machine.Occupancy{FinishedRuns: map[string]int64{"s": n}} },
+		UniqueWindows: func(n int64) machine.Occupancy { return machine.Occupancy{Windows: map[string]int64{"q": n}} },
+		Keys:          func(n int64) machine.Occupancy { return machine.Occupancy{Keys: n} },
+	}
+	caches := map[string]struct {
+		idle   int64
+		at     func(minute uint64) (bytes int64, expiring machine.Expiring)
+		within time.Duration
+	}{
+		"expires and is loaded again": {46 * mib, func(m uint64) (int64, machine.Expiring) {
+			if m%5 == 4 {
+				return 0, machine.Expiring{}
+			}
+			return 700_000, expiringIn(700_000, 4-m%5)
+		}, patience},
+		"would make room but is renewed": {44 * mib, func(m uint64) (int64, machine.Expiring) {
+			return 2 * mib, expiringIn(2*mib, 10-m%5)
+		}, patience},
+		"is deleted and loaded again": {46 * mib, func(m uint64) (int64, machine.Expiring) {
+			return int64(min(4-m%5, 1)) * 700_000, machine.Expiring{}
+		}, patience + 4*time.Minute}, // its first fall may be the beginning of a cleanup
+	}
+
+	for kind, holder := range holders {
+		for name, cache := range caches {
+			t.Run(string(kind)+"/"+name, func(t *testing.T) {
+				stuck, last := replay(new(Detector), time.Hour, func(m uint64) machine.Occupancy {
+					o := holder(cache.idle)
+					bytes, expiring := cache.at(m)
+					o.Keys, o.ExpiringKeys = o.Keys+bytes, expiring
+					return o
+				})
+
+				require.Equal(t, time.Hour-cache.within, stuck)
+				require.Equal(t, kind, last.Holders[0].Kind)
+			})
+		}
+	}
+}
+
+func TestDataThatReallyGoesAwayIsNotStuck(t *testing.T) {
+	for name, at := range map[string]history{
+		"keys are deleted beside a cache": func(m uint64) machine.Occupancy {
+			cache := int64(m%2) * 700_000
+			return machine.Occupancy{Keys: 49*mib - int64(m)*20_000 + cache, ExpiringKeys: expiringIn(cache, 1)}
+		},
+		"keys grow and are then deleted": func(m uint64) machine.Occupancy {
+			return machine.Occupancy{Keys: 46*mib + int64(min(m, 3))*mib - int64(m)*20_000}
+		},
+		"keys of a day expire one by one": func(m uint64) machine.Occupancy {
+			return machine.Occupancy{Keys: 49*mib - int64(m)*30_000, ExpiringKeys: expiringIn(60*30_000, 30)}
+		},
+		"windows end one by one": func(m uint64) machine.Occupancy {
+			return machine.Occupancy{Windows: map[string]int64{"q": 49*mib - int64(m)*30_000}}
+		},
+		"a large cache is renewed": always(machine.Occupancy{Keys: 49 * mib, ExpiringKeys: expiringIn(30*mib, 30)}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			stuck, _ := replay(new(Detector), time.Hour, at)
+			require.Zero(t, stuck)
+		})
+	}
+}
+
+func TestAFewRecordsWhoseEndWillMakeRoomAreNotStuck(t *testing.T) {
+	for _, windows := range []bool{false, true} {
+		var d Detector
+		for passed := time.Duration(0); passed < 50*time.Minute; passed += Interval {
+			o := machine.Occupancy{Limit: 64 * mib, Stored: 46 * mib, Keys: 46 * mib, Excess: mib, Clock: time.Hour + passed}
+			o.ExpiringKeys = machine.Expiring{Bytes: 2 * mib, ByteSeconds: 2 * mib * (time.Hour - passed).Seconds()}
+			if windows {
+				o.ExpiringKeys, o.EndingWindows = o.EndingWindows, o.ExpiringKeys
+			}
+			require.Nil(t, d.Observe(&o))
+		}
+	}
+}
