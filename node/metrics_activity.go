@@ -82,6 +82,9 @@ func (a *Activity) metrics(t *exposition) {
 		func(q QueueActivity) float64 { return float64(q.LostTogether) })
 	queues.add("counter", "clatter_task_checkpoints_refused_total", "Checkpoints that a limit has refused. The Raft leader counts them.",
 		func(q QueueActivity) float64 { return float64(q.CheckpointsRefused) })
+	queues.add("counter", "clatter_task_children_repeated_total",
+		"Tasks that the queue's handlers submit again, because a refusal has restarted them without a new checkpoint.",
+		func(q QueueActivity) float64 { return float64(q.ChildrenRepeated) })
 	queues.add("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.",
 		func(q QueueActivity) float64 { return float64(q.CarryDropped) })
 }

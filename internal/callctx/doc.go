@@ -10,4 +10,5 @@
 //   - That the consumer of a watch never changes the bytes of its events. A local replica then shares
 //     them between watches instead of copying them for each.
 //   - The timeout of a remote worker's attempt, which only the queue reads.
+//   - The attempt that makes a submit, so that the queue notices handlers that repeat their children.
 package callctx

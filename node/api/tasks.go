@@ -28,7 +28,7 @@ func (h *Handler) submitTask(ctx context.Context, c *caller, req *pb.SubmitTaskR
 	}
 	var id workqueue.TaskID
 	err = h.withQueue(req.Queue, func(q *queue) (err error) {
-		id, err = q.Submit(ctx, body, append(opts, taskOptions(req)...)...)
+		id, err = q.Submit(h.withAttempt(ctx, c, req.RequestId), body, append(opts, taskOptions(req)...)...)
 		return err
 	})
 	if errors.Is(err, workqueue.ErrDuplicate) {

@@ -103,6 +103,7 @@ type Queue struct {
 	lostTogether gaugeSources[int]           // see TrackLostTogether
 
 	deadDropped, checkpointsRefused lossCounter
+	repeats                         repeatCounter
 
 	mu     sync.Mutex
 	streak streak

@@ -225,7 +225,7 @@ var realTime = map[string]string{
 // usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
 	helpers := []string{"inBubble", "bubble", "withCharter", "trials", "simulate", "inCluster", "withMembers", "onPlatform", "inFakeTime"}
-	helpers = append(helpers, "mailRig", "endsCluster", "webCluster") // these rigs exist only in a bubble
+	helpers = append(helpers, "mailRig", "endsCluster", "webCluster", "withLoopRig") // these rigs exist only in a bubble
 	for n := range ast.Preorder(f.text) {
 		if id, ok := n.(*ast.Ident); ok && slices.Contains(helpers, id.Name) {
 			return true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
 const (
@@ -31,6 +32,7 @@ type attempts struct {
 
 	lostTogether       int
 	checkpointsRefused uint64
+	repeats            operator.Repeats
 
 	hungWorkers int      // of the API
 	hungOn      []string // their agents
@@ -59,6 +61,7 @@ func (e *examination) attemptsByQueue() map[string]attempts {
 			a.deadDropped, a.deadPercent = a.deadDropped+own.DeadDropped, max(a.deadPercent, own.DeadPercent)
 			a.lostTogether += own.LostTogether
 			a.checkpointsRefused += own.CheckpointsRefused
+			a.repeats = joinRepeats(a.repeats, own.Repeats)
 			all[own.Queue] = a
 		}
 	}
@@ -83,6 +86,7 @@ func (e *examination) checkAttempts() {
 	all := e.attemptsByQueue()
 	for _, queue := range slices.Sorted(maps.Keys(all)) {
 		e.checkLostTogether(queue, all[queue])
+		e.checkRepeats(queue, all[queue])
 		e.checkFailing(queue, all[queue])
 		e.checkRunning(queue, all[queue])
 		e.checkDropped(queue, all[queue])

@@ -76,9 +76,19 @@ type Attempts struct {
 	LostTogether  int           `json:"lost_together,omitempty"` // volatile tasks
 
 	CheckpointsRefused uint64 `json:"checkpoints_refused,omitempty"` // as in node.QueueActivity, but 0 an hour after the last refusal
+
+	Repeats Repeats `json:"repeats,omitzero"`
 }
 
-// AttemptsOf lists the queues that have failing, running or repeatedly lost attempts, many dead tasks, or refused checkpoints.
+// Repeats is a recent series of restarts that have repeated the children of a queue's tasks.
+type Repeats struct {
+	Children uint64        `json:"children"`
+	FirstAge time.Duration `json:"first_age_ns"`
+	LastAge  time.Duration `json:"last_age_ns"`
+}
+
+// AttemptsOf lists the queues that have failing, running or repeatedly lost attempts, many dead tasks, refused
+// checkpoints, or repeated children.
 func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
 	for _, q := range r.Queues() {
 		a := Attempts{
@@ -90,6 +100,9 @@ func AttemptsOf(r *recorder.Recorder) (all []Attempts) {
 		}
 		if n, last := q.CheckpointsRefused(); time.Since(last) < time.Hour {
 			a.CheckpointsRefused = n
+		}
+		if _, s := q.ChildrenRepeated(); s.Children > 0 {
+			a.Repeats = Repeats{Children: s.Children, FirstAge: time.Since(s.First), LastAge: time.Since(s.Last)}
 		}
 		if a != (Attempts{Queue: q.Name}) {
 			all = append(all, a)

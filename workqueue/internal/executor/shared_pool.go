@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
@@ -24,7 +25,8 @@ type SharedPool struct {
 	Size   int
 	Strict bool // it never exceeds Size; see excess.go
 
-	warned throttle.Log
+	warned  throttle.Log
+	waiters atomic.Int32 // slots whose handlers wait for room; see backpressure
 
 	mu          sync.Mutex // guards what follows, and the shares and slots; taken after the locks of a Source and an Executor
 	shares      []*Share

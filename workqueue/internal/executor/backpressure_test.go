@@ -1,0 +1,90 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+var errNoRoom = AtLimit(queuetype.ErrFull)
+
+// loopingAttempt returns the context of an attempt that has submitted to target, for which its queue waits.
+func loopingAttempt(t *testing.T, target *Executor) (context.Context, context.CancelFunc) {
+	p := &pool{executor: &Executor{Name: "parents"}, size: 2, stopping: make(chan struct{})}
+	p.ctx = withPool(t.Context(), p)
+	p.executor.backpressure.learn(target.Name)
+
+	running, end := context.WithCancel(p.ctx)
+	t.Cleanup(end)
+	ctx := &AttemptContext{Context: running}
+	_, err := answering(ctx, target, nil)
+	require.NoError(t, err)
+	return ctx, end
+}
+
+// answering makes a submit whose tries get these answers, of which the last one is repeated.
+func answering(ctx context.Context, target *Executor, answers ...error) (tries int, err error) {
+	err = target.SubmitOrWait(ctx, "", make([]Spec, 1), func() error {
+		tries++
+		return answers[min(tries, len(answers))-1]
+	})
+	return tries, err
+}
+
+func TestAWaitRepeatsOnlySubmitsThatHadNoEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mail := &Executor{Name: "mail"}
+		ctx, _ := loopingAttempt(t, mail)
+		unknown := consensus.NewUnknownError(consensus.ErrOverloaded, nil)
+		for _, last := range []error{nil, unknown, queuetype.ErrDuplicate, queuetype.ErrFull, consensus.ErrNoQuorum} {
+			tries, err := answering(ctx, mail, errNoRoom, errNoRoom, last)
+			require.Equal(t, last, err)
+			require.Equal(t, 3, tries)
+		}
+	})
+}
+
+func TestADetachedSubmitWaitsNoLongerThanItsAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mail := &Executor{Name: "mail"}
+		ctx, end := loopingAttempt(t, mail)
+		ctx = context.WithoutCancel(ctx)
+		time.AfterFunc(5*time.Second, end)
+
+		began := time.Now()
+		_, err := answering(ctx, mail, errNoRoom)
+		require.Equal(t, errNoRoom, err)
+		require.LessOrEqual(t, time.Since(began), 5*time.Second+longestRoomPause)
+
+		tries, _ := answering(ctx, mail, errNoRoom)
+		require.Equal(t, 1, tries)
+	})
+}
+
+func TestTheWorkersThatAHandlerStartsAreNotItsAttempt(t *testing.T) {
+	ctx, _ := loopingAttempt(t, &Executor{Name: "mail"})
+	require.Nil(t, beginFanOut(withPool(ctx, new(pool))))
+}
+
+func TestWhatIsKeptAboutFanOutsIsLimited(t *testing.T) {
+	ctx, _ := loopingAttempt(t, &Executor{Name: "mail"})
+	f := fanOutOf(ctx)
+	x := f.pool.executor
+	for i := range 3 * maxAcceptedKeys {
+		name := fmt.Sprint(i)
+		f.note(name, false, make([]Spec, 1), nil)
+		require.True(t, x.backpressure.learn(name))
+		require.False(t, x.acceptedKeys.repeats("1", name))
+	}
+
+	require.Len(t, f.targets, maxTargets)
+	require.Len(t, x.backpressure.targets, maxTargets)
+	require.LessOrEqual(t, len(x.acceptedKeys.seen), maxAcceptedKeys)
+}
