@@ -10,7 +10,8 @@ import (
 
 // observed is what a queue counts for [Table.Occupancy] alone. It is not stored, and no rule reads it.
 type observed struct {
-	saves, snoozes, refusals uint64 // see QueueOccupancy
+	saves             uint64 // see QueueOccupancy
+	snoozes, refusals uint32 // likewise; they may wrap around
 
 	outliving int64           // of queue.indexBytes, the unique keys whose tasks have finished
 	asides    [holders]uint64 // the queue's part of Table.asides

@@ -50,7 +50,7 @@ func (q *queue) occupancy(clock uint64) QueueOccupancy {
 	o := QueueOccupancy{
 		Ready: q.count[command.StateReady], Running: q.count[command.StateRunning], Dead: q.count[command.StateDead],
 		Succeeded: q.succeeded, Paused: q.paused,
-		Saves: q.observed.saves, Refusals: q.observed.refusals, Snoozes: q.observed.snoozes,
+		Saves: q.observed.saves, Refusals: uint64(q.observed.refusals), Snoozes: uint64(q.observed.snoozes),
 	}
 	o.Unfinished = q.unstarted() + o.Running
 
