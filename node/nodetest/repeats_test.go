@@ -1,6 +1,7 @@
 package nodetest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,10 @@ func TestALoopThatOutlastsItsTimeoutIsReportedOnEveryNode(t *testing.T) {
 	withLoopRig(t, 2, func(t *testing.T, r *loopRig) {
 		r.crowd(1, workqueue.Timeout(30*time.Second), workqueue.MaxAttempts(2))
 		r.sendMail(1)
-		stop := r.handle(r.parents, workqueue.Workers{N: 1}, r.loop(r.mail, 400))
+		stop := r.handle(r.parents, workqueue.Workers{N: 1}, func(ctx context.Context, task *bytesTask) error {
+			err := r.loop(r.mail, 400)(ctx, task)
+			return cmp.Or(ctx.Err(), err) // an error that would cost an attempt
+		})
 
 		time.Sleep(3 * time.Minute)
 		r.summary(r.parents)

@@ -86,16 +86,23 @@ func TestLoopsLeaveAWorkerForChildrenInTheirOwnQueue(t *testing.T) {
 	})
 }
 
+// The loops of two queues do not give way to each other, so both would wait.
 func TestLoopsLeaveAWorkerOfASharedPool(t *testing.T) {
 	withLoopRig(t, 1, func(t *testing.T, r *loopRig) {
-		r.crowd(6)
+		others := r.queue(0, "others")
+		_, err := others.SubmitSlice(t.Context(), make([][]byte, 3))
+		require.NoError(t, err)
+		r.crowd(3)
+
 		pool := workqueue.NewPool(2)
+		r.handle(others, workqueue.Workers{Pool: pool}, r.loop(r.mail, 60))
 		r.handle(r.parents, workqueue.Workers{Pool: pool}, r.loop(r.mail, 60))
 		r.handle(r.mail, workqueue.Workers{Pool: pool}, func(context.Context, *bytesTask) error {
 			time.Sleep(100 * time.Millisecond)
 			return nil
 		})
-		r.finishes(r.parents, 6, 110*time.Second, 120)
+		r.finishes(r.parents, 3, 110*time.Second, 120)
+		r.finishes(others, 3, 110*time.Second, 120)
 	})
 }
 
