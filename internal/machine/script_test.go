@@ -290,6 +290,7 @@ func (s *script) apply(c command.Cmd, more ...command.Cmd) command.Result {
 	}
 	s.log = append(s.log, entry)
 	require.NoError(s.t, s.m.Check())
+	require.NoError(s.t, s.m.tasks.CheckObserved())
 	_, err = s.twin.Apply(s.index, s.term, entry)
 	require.NoError(s.t, err)
 	require.Equal(s.t, s.m.Hash(), s.twin.Hash(), "two machines with one log differ")

@@ -167,6 +167,7 @@ func (r *swarmRun) apply(underView bool, cmds ...[]byte) command.Outcome {
 	out, err := r.m.Apply(r.m.applied+1, r.term, entry)
 	swarmMust("apply", err)
 	swarmMust("invariant", r.m.Check())
+	swarmMust("observed sums", r.m.tasks.CheckObserved())
 	checkView()
 	other, err := r.twin.Apply(r.twin.applied+1, r.term, entry)
 	swarmMust("apply", err)
@@ -192,6 +193,7 @@ func (r *swarmRun) restoreElsewhere(backup []byte) {
 		do(command.Cmd{Session: s, Seq: m.applied, Op: command.OpRestore}, p)
 	}
 	swarmMust("invariant after a restore", m.Check())
+	swarmMust("observed sums after a restore", m.tasks.CheckObserved())
 	do(command.Cmd{Op: command.OpTick}, &command.Suspend{})
 	_, err := decoded(m.Encode(), nil)
 	swarmMust("snapshot after a restore", err)

@@ -256,6 +256,7 @@ func (w *clerk) assigned(t *rapid.T, e *command.Event) {
 // audit asks the machine for every task that was ever submitted.
 func (w *clerk) audit(t *rapid.T) {
 	require.NoError(t, w.m.Check())
+	require.NoError(t, w.m.tasks.CheckObserved())
 	seen := map[command.Token]bool{}
 	for _, id := range w.ids {
 		r := w.m.Query(&command.Query{Kind: command.QueryTask, N: uint64(id)})

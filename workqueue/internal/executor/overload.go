@@ -23,7 +23,8 @@ func Overloaded(err error) bool {
 }
 
 // overloadDelay is the wait after such an error. The task does not count these attempts, so the delay
-// grows with its age, from 1 s to 30 s.
+// grows with its age, from 1 s to 30 s. The detector of a stuck cluster recognizes a refusal by this range,
+// and by a delay that is no whole number of milliseconds.
 func overloadDelay(j *Job) time.Duration {
 	delay := min(max(time.Since(time.Unix(0, j.Submitted))/4, time.Second), 30*time.Second)
 	return delay/2 + rand.N(delay/2)

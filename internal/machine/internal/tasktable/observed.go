@@ -85,8 +85,9 @@ func isRefusalDelay(d time.Duration) bool {
 	return d >= time.Second/2 && d < 30*time.Second && d%time.Millisecond != 0
 }
 
-// checkObserved verifies the sums of bytes in observed.
-func (t *Table) checkObserved() error {
+// CheckObserved verifies the sums of bytes in observed. It is for tests, and not part of [Table.Check], because
+// a wrong estimate in a report is no reason to refuse a snapshot or a backup.
+func (t *Table) CheckObserved() error {
 	for name, q := range t.queues {
 		want := observed{saves: q.observed.saves, snoozes: q.observed.snoozes, refusals: q.observed.refusals}
 		for _, u := range q.uniques {
