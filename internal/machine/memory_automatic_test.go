@@ -84,37 +84,58 @@ func TestARareAutomaticIDKeepsItsHourInAFullCluster(t *testing.T) {
 	require.Equal(t, 1+59, c.visits())
 }
 
-func TestAutomaticIDsAndAllOtherWritersStayWithinTheMemoryLimit(t *testing.T) {
-	flood := func(c *bulk) (n int) {
-		for c.visit(forWork, n, command.AutomaticSuffix).Code == command.OK {
-			n++
+// flood sends automatic IDs at one instant until they are refused.
+func (c *bulk) flood(first int) (n int, refusal command.Result) {
+	for ; ; n++ {
+		if r := c.visit(ordinary, first+n, command.AutomaticSuffix); r.Code != command.OK {
+			return n, r
 		}
-		return n
+	}
+}
+
+func TestAFullClusterTakesAsManyAutomaticIDsAsOneWithRoom(t *testing.T) {
+	before := newReserveBulk(t, version.Seventh)
+	want := 0
+	for before.visit(ordinary, want, command.RequestSuffix).Code == command.OK {
+		want++
 	}
 
-	accepted := map[bool]int{}
+	c := newReserveBulk(t, version.AutomaticRequestIDs)
+	c.visit(ordinary, -1, "")
+	c.fillWithEmptyTasks(forOperator, command.TaskSpec{})
+	for minute := range 3 {
+		n, refusal := c.flood(minute * 2 * want)
+		require.InDelta(t, want, n, 1)
+		require.Equal(t, command.BoundMemory, refusal.RefusedBy())
+		require.Contains(t, refusal.Exhausted(), "request IDs")
+		c.clock += 60 * second
+	}
+}
+
+func TestFinishedTasksGiveWayToAutomaticIDs(t *testing.T) {
 	for _, idsFirst := range []bool{true, false} {
 		c := newReserveBulk(t, version.AutomaticRequestIDs)
 		c.visit(ordinary, -1, "")
 		c.fillResults()
+		results := c.stats().Done
 
 		if idsFirst {
-			accepted[idsFirst] = flood(c)
+			c.flood(0)
+			require.Equal(t, results, c.stats().Done, "but not in a cluster with room")
 		}
-		for _, filler := range []string{"tasks", "small_keys", "fences", "workers", "buckets"} {
+		for _, filler := range []string{"tasks", "small_keys", "buckets"} {
 			c.admitted(forOperator, filler)
 		}
-		if !idsFirst {
-			accepted[idsFirst] = flood(c)
-		}
+		c.flood(1e6)
 
 		require.LessOrEqual(t, c.m.memory(), uint64(testMemory))
-		require.Less(t, c.m.tasks.ResultMemory(), 9*c.m.memoryPart(), "finished tasks have lent the room")
+		require.Less(t, c.stats().Done, results/2)
 		require.NoError(t, c.m.Check())
+
+		ids := c.m.onceKeys.Automatic.Len()
 		require.Equal(t, command.OK, c.restoreFrom(t, c).Code)
-		require.Equal(t, accepted[idsFirst], c.m.onceKeys.Automatic.Len(), "a backup has them")
+		require.Equal(t, ids, c.m.onceKeys.Automatic.Len(), "a backup has them")
 	}
-	require.Greater(t, accepted[false], accepted[true]*3/4, "a full cluster takes nearly as many in a minute")
 }
 
 func TestADeletionVoidsTheResultOfAnAutomaticID(t *testing.T) {

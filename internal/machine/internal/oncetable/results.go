@@ -102,10 +102,7 @@ func (t *Results) named(a *table.Step, c *command.Cmd, execute func(automatic bo
 	t.trim(a, 0, 1) // room for one more, at the cost of the oldest that may go
 	// Above a lowered limit it is enough that one was forgotten.
 	if (!t.elastic && uint64(len(t.line)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
-		if t.elastic {
-			return command.Result{Code: command.KeysFull, N: uint64(len(t.line))}
-		}
-		return command.Result{Code: command.KeysFull, N: t.limit.OnceKeys}
+		return t.refusal()
 	}
 	r := execute(t.brief)
 	if r.Code == command.OK {
@@ -116,6 +113,19 @@ func (t *Results) named(a *table.Step, c *command.Cmd, execute func(automatic bo
 		t.keep(kept)
 	}
 	return r
+}
+
+// refusal answers a new call when no result may be forgotten yet. Nobody can leave an automatic ID out, so where
+// the memory limits those, the answer is that of a full cluster, which costs a handler no attempt.
+func (t *Results) refusal() command.Result {
+	switch {
+	case t.brief && t.limit.OnceMemory() < t.limit.OnceBytes:
+		return table.Full(command.BoundMemory, "bytes may hold the request IDs of one minute; call less often", t.limit.OnceMemory())
+	case t.elastic:
+		return command.Result{Code: command.KeysFull, N: uint64(len(t.line))}
+	default:
+		return command.Result{Code: command.KeysFull, N: t.limit.OnceKeys}
+	}
 }
 
 // digestOf returns what a repeat of c must match. A client's digest of a Take includes its limit, which

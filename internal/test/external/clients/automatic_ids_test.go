@@ -198,7 +198,7 @@ func TestAutomaticRequestIDsDoNotStopProgramsInAFullCluster(t *testing.T) {
 	visitAndPay(t, n, shops, "in a full cluster")
 
 	// The memory limits the automatic IDs of one minute to a little more than this. Only the long run can reach it.
-	const idsPerMinute = 12_000
+	const idsPerMinute = 15_000
 	mayBeRefused := 3*tasks*len(shops) > idsPerMinute
 
 	began, start, repeats := time.Now(), peak, int64(0)
@@ -211,7 +211,7 @@ func TestAutomaticRequestIDsDoNotStopProgramsInAFullCluster(t *testing.T) {
 			var err error
 			stats, err = s.queue.Stats(t.Context())
 			require.NoError(t, err)
-			require.True(t, mayBeRefused || stats.Scheduled+stats.Retry == 0, "%s was refused after %d tasks", s.name, stats.Succeeded)
+			require.True(t, stats.Retry == 0 && (mayBeRefused || stats.Scheduled == 0), "%s was refused after %d tasks", s.name, stats.Succeeded)
 			peak = max(peak, memoryShare(t, n))
 		}
 
