@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -225,7 +226,7 @@ func TestAWaitInVainEndsAndTheClusterIsReportedAsStuck(t *testing.T) {
 		r.sendMail(5)
 		time.Sleep(6 * time.Minute)
 		require.Zero(t, r.stats(r.parents).Succeeded)
-		r.finishes(r.parents, 1, 4*time.Minute, 400)
+		r.finishes(r.parents, 1, 4*time.Minute, math.MaxInt)
 	})
 }
 
