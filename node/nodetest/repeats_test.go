@@ -42,6 +42,22 @@ func TestLoopsThatCannotWaitAreReportedUntilTheyFinish(t *testing.T) {
 		"pool of one": func(ctx context.Context, r *loopRig) error {
 			return r.parents.Handle(ctx, r.loop(r.mail, 100), workqueue.Workers{Pool: workqueue.NewPool(1)})
 		},
+		"snooze": func(ctx context.Context, r *loopRig) error {
+			return r.parents.Handle(ctx, func(ctx context.Context, task *bytesTask) error {
+				if r.loop(r.mail, 100)(ctx, task) != nil {
+					return workqueue.Snooze(10 * time.Second)
+				}
+				return nil
+			}, workqueue.Workers{N: 1})
+		},
+		"own error": func(ctx context.Context, r *loopRig) error {
+			return r.parents.Handle(ctx, func(ctx context.Context, task *bytesTask) error {
+				if r.loop(r.mail, 100)(ctx, task) != nil {
+					return workqueue.RetryAfter(15*time.Second, errors.New("busy"))
+				}
+				return nil
+			}, workqueue.Workers{N: 1})
+		},
 		"batch": func(ctx context.Context, r *loopRig) error {
 			return r.parents.HandleBatch(ctx, func(ctx context.Context, tasks []*workqueue.BatchTask[[]byte]) error {
 				return r.loop(r.mail, 100)(ctx, tasks[0].Task)
@@ -76,6 +92,20 @@ func TestLoopsThatCannotWaitAreReportedUntilTheyFinish(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAParentThatFailsInAClusterWithRoomIsNotReported(t *testing.T) {
+	withLoopRig(t, 1, func(t *testing.T, r *loopRig) {
+		_, err := r.parents.Submit(t.Context(), nil)
+		require.NoError(t, err)
+		r.handle(r.parents, workqueue.Workers{N: 1}, func(ctx context.Context, task *bytesTask) error {
+			return cmp.Or(r.loop(r.mail, 3)(ctx, task), errors.New("the database is down"))
+		})
+
+		time.Sleep(time.Minute)
+		require.Positive(t, r.summary(r.parents))
+		r.isNotReported()
+	})
 }
 
 // Its submits have no headroom, and cannot be told from those of a producer.

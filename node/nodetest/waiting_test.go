@@ -54,13 +54,14 @@ func TestOneLongLoopRestartsOnceAndIsOnlyNoted(t *testing.T) {
 	})
 }
 
-// One loop needs 30 s. Four that shared the room would all time out.
+// One loop needs 40 s. Several that always shared the room would all time out, and never finish. Now and then two
+// begin within the same moment, before either waits, and then both repeat their children once.
 func TestLoopsWithATimeoutTakeTurns(t *testing.T) {
 	withLoopRig(t, 1, func(t *testing.T, r *loopRig) {
-		r.crowd(6, workqueue.Timeout(time.Minute))
-		r.sendMail(2)
-		r.handle(r.parents, workqueue.Workers{N: 4}, r.loop(r.mail, 60))
-		r.finishes(r.parents, 6, 10*time.Minute, 60)
+		r.crowd(8, workqueue.Timeout(time.Minute))
+		r.sendMail(1)
+		r.handle(r.parents, workqueue.Workers{N: 8}, r.loop(r.mail, 40))
+		r.finishes(r.parents, 8, 15*time.Minute, 8*40)
 	})
 }
 
@@ -183,7 +184,7 @@ func TestHandlersThatDealWithARefusalGetItAtOnce(t *testing.T) {
 				time.Sleep(30 * time.Second)
 				require.GreaterOrEqual(t, refusals.Load(), int64(10))
 				require.Zero(t, r.log.Count(learnedLine))
-				r.isNotReported()
+				require.Equal(t, r.repeats > 0, r.log.Count(repeatingLine) > 0, "%d children were repeated", r.repeats)
 			})
 		})
 	}

@@ -43,10 +43,14 @@ const (
 //   - While one waits, loops that have not begun are refused at once. If they shared the room, all might time out.
 //   - The last worker of the target's own queue, or of a shared pool, never waits.
 //   - A wait returns the refusal after roomPatience, when the context ends, or when Handle stops.
-//     A Timeout after a wait costs no attempt.
+//     A timeout after a wait costs no attempt.
 //   - After a wait in vain, none begins for roomRest.
+//
+// A queue may also have tasks that drop a refused child, or that a refusal would kill. So until a refusal has
+// restarted a task itself, that task is never refused without a try, and waits for only half of its time.
 type backpressure struct {
-	active atomic.Bool // targets is not empty; a cluster that always had room takes no lock
+	active    atomic.Bool // targets is not empty; a cluster that always had room takes no lock
+	restarted taskSet     // by a refusal that cost them no attempt
 
 	mu      sync.Mutex
 	targets map[string]lastWait // by queue; at most maxTargets
@@ -55,8 +59,19 @@ type backpressure struct {
 // lastWait is the latest wait for room in one target. It is zero if there was none.
 type lastWait struct {
 	refusal error
+	ended   <-chan struct{} // closed when the waiting attempt has ended
 	paused  time.Time
 	gaveUp  time.Time
+}
+
+// goesOn reports whether the loop that has waited is still running, and still short of room.
+func (w lastWait) goesOn() bool {
+	select {
+	case <-w.ended:
+		return false
+	default:
+		return time.Since(w.paused) < precedence
+	}
 }
 
 // SubmitOrWait calls submit, which submits specs to x's queue, and returns its error. If ctx belongs to a
@@ -78,12 +93,18 @@ func (x *Executor) SubmitOrWait(ctx context.Context, once string, specs []Spec, 
 }
 
 func (b *backpressure) submit(ctx context.Context, f *fanOut, queue string, opens bool, submit func() error) error {
-	if refusal := b.giveWay(f, queue, opens); refusal != nil {
+	restarted := b.restarted.has(taskNote{task: f.attempt.Job.ID})
+	if refusal := b.giveWay(f, queue, opens); refusal != nil && restarted {
 		return refusal
 	}
 
 	refusal := submit()
-	if !isRefusal(refusal) || !f.hasBegun(queue) || !b.allowsWait(queue) || !f.beginWait(queue) {
+	if !isRefusal(refusal) || !f.hasBegun(queue) || !b.allowsWait(queue) {
+		return refusal
+	}
+	waiting, cancel := f.waitContext(ctx, restarted)
+	defer cancel()
+	if waiting.Err() != nil || !f.beginWait(queue) {
 		return refusal
 	}
 	defer f.endWait()
@@ -91,8 +112,8 @@ func (b *backpressure) submit(ctx context.Context, f *fanOut, queue string, open
 	pauses := wait.Backoff{First: firstRoomPause, Max: longestRoomPause}
 	for began := time.Now(); ; {
 		inVain := time.Since(began) >= roomPatience
-		b.noteWait(queue, refusal, inVain)
-		if inVain || !f.pause(ctx, pauses.Next()) {
+		b.noteWait(f, queue, refusal, inVain)
+		if inVain || !f.pause(waiting, pauses.Next()) {
 			return refusal
 		}
 
@@ -113,7 +134,7 @@ func (b *backpressure) giveWay(f *fanOut, queue string, opens bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for name, w := range b.targets {
-		if (name == queue || opens) && time.Since(w.paused) < precedence && !f.hasBegun(name) {
+		if (name == queue || opens) && w.goesOn() && !f.hasBegun(name) {
 			return w.refusal
 		}
 	}
@@ -127,7 +148,7 @@ func (b *backpressure) allowsWait(queue string) bool {
 	return learned && time.Since(w.gaveUp) >= roomRest
 }
 
-func (b *backpressure) noteWait(queue string, refusal error, inVain bool) {
+func (b *backpressure) noteWait(f *fanOut, queue string, refusal error, inVain bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	w, learned := b.targets[queue]
@@ -135,7 +156,7 @@ func (b *backpressure) noteWait(queue string, refusal error, inVain bool) {
 		return
 	}
 
-	w.refusal, w.paused = refusal, time.Now()
+	w.refusal, w.ended, w.paused = refusal, f.attempt.Done(), time.Now()
 	if inVain {
 		w.gaveUp = w.paused
 	}
@@ -165,10 +186,11 @@ func (b *backpressure) learn(queue string) bool {
 	return true
 }
 
-// excuseTimeout returns the error of an attempt, marked as a refusal if waits have used up the attempt's time.
+// excuseTimeout returns the error of an attempt, marked as a refusal if waits have used up its Timeout, or a
+// deadline of the handler's own.
 func excuseTimeout(ctx context.Context, err error) error {
 	f := fanOutOf(ctx)
-	if f == nil || !errors.Is(context.Cause(ctx), queuetype.ErrTimeout) {
+	if f == nil || !timedOut(ctx, err) {
 		return err
 	}
 	if _, told := read(err); told != nil {
@@ -181,6 +203,11 @@ func excuseTimeout(ctx context.Context, err error) error {
 		return err
 	}
 	return AtLimit(err)
+}
+
+func timedOut(ctx context.Context, err error) bool {
+	defer func() { _ = recover() }() // the error's methods are the user's
+	return errors.Is(context.Cause(ctx), queuetype.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)
 }
 
 type noWaitsKey struct{}
@@ -231,14 +258,27 @@ func (p *pool) countWaiters(n int32) (own, shared int) {
 	return int(p.waiters.Add(n)), shared
 }
 
-// pause sleeps, and reports whether the wait may go on. It also ends with the attempt and its Timeout, because
-// the handler may have detached ctx from them.
-func (f *fanOut) pause(ctx context.Context, d time.Duration) bool {
-	deadline, limited := ctx.Value(timeoutKey{}).(time.Time)
-	if !wait.SleepOr(ctx, d, f.pool.stopping) || f.pool.stopped() || f.attempt.Err() != nil {
-		return false
+// waitContext returns a context that ends when a submit with ctx must stop waiting. It includes the Timeout,
+// because the handler may have detached ctx from it.
+func (f *fanOut) waitContext(ctx context.Context, restarted bool) (context.Context, context.CancelFunc) {
+	own, limited := ctx.Deadline()
+	deadline := own
+	if timeout, ok := ctx.Value(timeoutKey{}).(time.Time); ok && (!limited || timeout.Before(own)) {
+		deadline, limited = timeout, true
 	}
-	return !limited || time.Now().Before(deadline)
+	if limited && !restarted {
+		deadline = f.began.Add(deadline.Sub(f.began) / 2)
+	}
+
+	if deadline.Equal(own) {
+		return ctx, func() {}
+	}
+	return context.WithDeadline(ctx, deadline)
+}
+
+// pause sleeps, and reports whether the wait may go on.
+func (f *fanOut) pause(ctx context.Context, d time.Duration) bool {
+	return wait.SleepOr(ctx, d, f.pool.stopping) && !f.pool.stopped() && f.attempt.Err() == nil && ctx.Err() == nil
 }
 
 // isRefusal reports whether a submit has found no room and has certainly had no effect, so that it may be repeated.

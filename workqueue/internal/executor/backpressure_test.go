@@ -23,7 +23,7 @@ func loopingAttempt(t *testing.T, target *Executor) (context.Context, context.Ca
 
 	running, end := context.WithCancel(p.ctx)
 	t.Cleanup(end)
-	ctx := &AttemptContext{Context: running}
+	ctx := &AttemptContext{Context: running, Job: new(Job)}
 	_, err := answering(ctx, target, nil)
 	require.NoError(t, err)
 	return ctx, end
@@ -77,14 +77,14 @@ func TestWhatIsKeptAboutFanOutsIsLimited(t *testing.T) {
 	ctx, _ := loopingAttempt(t, &Executor{Name: "mail"})
 	f := fanOutOf(ctx)
 	x := f.pool.executor
-	for i := range 3 * maxAcceptedKeys {
+	for i := range 2 * maxTaskNotes {
 		name := fmt.Sprint(i)
 		f.note(name, false, make([]Spec, 1), nil)
 		require.True(t, x.backpressure.learn(name))
-		require.False(t, x.acceptedKeys.repeats("1", name))
+		require.True(t, x.acceptedKeys.add(taskNote{"1", name}))
 	}
 
 	require.Len(t, f.targets, maxTargets)
 	require.Len(t, x.backpressure.targets, maxTargets)
-	require.LessOrEqual(t, len(x.acceptedKeys.seen), maxAcceptedKeys)
+	require.Len(t, x.acceptedKeys.notes, maxTaskNotes)
 }

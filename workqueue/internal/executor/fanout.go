@@ -17,6 +17,7 @@ const maxTargets = 256
 // of the attempt's claim, so that a handler that submits nothing allocates nothing for it.
 type AttemptContext struct {
 	context.Context
+	Job *Job
 
 	fanOut atomic.Pointer[fanOut] // nil until the first submit
 }
@@ -40,7 +41,7 @@ func withPool(ctx context.Context, p *pool) context.Context {
 
 // fanOut is what one attempt has submitted. Several goroutines of its handler may use it.
 type fanOut struct {
-	attempt context.Context
+	attempt *AttemptContext
 	pool    *pool
 	began   time.Time
 
@@ -102,6 +103,7 @@ func ForgetSubmits(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.targets, f.opened, f.keyless, f.unique, f.firstKey = f.targets[:0], false, 0, 0, ""
+	f.refused = false
 }
 
 // find returns the entry of a queue, or nil. f.mu is held.

@@ -46,6 +46,9 @@ func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
 	case v.cause == recorder.Overloaded:
 		outcome = recorder.Overloaded
 		x.warn("overloaded", j, "a handler was refused at a limit; the task will be retried, and the attempt does not count", v.Err, "retry_in", v.Delay)
+	}
+
+	if outcome == recorder.Overloaded || outcome == recorder.Failed || outcome == recorder.Snoozed {
 		x.noteRestart(ctx, j, v)
 	}
 	x.Metrics.Ended(outcome, 1)

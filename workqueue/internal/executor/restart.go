@@ -6,30 +6,40 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
 const drainingWork = "docs/runbooks/full-cluster.md#writing-work-that-drains"
 
-// noteRestart is called for an attempt that a refusal has ended, and whose task will run again. If it has
-// submitted tasks and saved no new checkpoint, backpressure learns of it, and the repeats are reported.
+// noteRestart is called for an attempt whose task will run again. If it was refused and has saved no new
+// checkpoint, its repeats are reported. If it has also returned the refusal, backpressure learns of it.
 func (x *Executor) noteRestart(ctx context.Context, j *Job, v *Outcome) {
 	f := fanOutOf(ctx)
 	if f == nil || !bytes.Equal(v.Checkpoint, j.Checkpoint) {
 		return
 	}
 
-	for _, queue := range f.refusedHalfway() {
-		if f.pool.mayWait() && x.backpressure.learn(queue) {
-			x.warn("waiting", j, "a refusal has restarted a handler's loop, so the loops of this queue will wait for room", v.Err,
-				"target", queue, "see", drainingWork)
+	returned := v.cause == recorder.Overloaded
+	if returned && f.pool.mayWait() {
+		x.backpressure.restarted.add(taskNote{task: j.ID})
+		for _, queue := range f.refusedHalfway() {
+			if x.backpressure.learn(queue) {
+				x.warn("waiting", j, "a refusal has restarted a handler's loop, so the loops of this queue will wait for room", v.Err,
+					"target", queue, "see", drainingWork)
+			}
 		}
 	}
 
 	f.mu.Lock()
-	repeats, unique, firstKey := f.keyless, f.unique, f.firstKey
+	refused, repeats, unique, firstKey := f.refused || f.waited, f.keyless, f.unique, f.firstKey
 	f.mu.Unlock()
-	if unique > 0 && x.acceptedKeys.repeats(j.ID, firstKey) {
+	if !returned && !refused {
+		return
+	}
+
+	// A unique key prevents a repeat only until its task has ended or its window has passed.
+	if unique > 0 && !x.acceptedKeys.add(taskNote{j.ID, firstKey}) {
 		repeats += unique
 	}
 	if repeats > 0 {
@@ -39,33 +49,44 @@ func (x *Executor) noteRestart(ctx context.Context, j *Job, v *Outcome) {
 	}
 }
 
-// maxAcceptedKeys limits acceptedKeys. Forgetting them only delays a report by one restart.
-const maxAcceptedKeys = 1024
+// maxTaskNotes limits a taskSet. A task that it forgets needs one more restart to be known again.
+const maxTaskNotes = 4096
 
-// acceptedKeys has the first unique key that the cluster accepted from each restarted attempt. Such a key
-// prevents a repeat only until its task has ended or its window has passed, so accepting it again proves one.
-type acceptedKeys struct {
-	mu   sync.Mutex
-	seen map[childKey]struct{}
+// taskSet remembers something about tasks from one attempt to the next. The zero value is ready.
+type taskSet struct {
+	mu    sync.Mutex
+	notes map[taskNote]struct{}
 }
 
-type childKey struct {
-	parent queuetype.TaskID
-	unique string
+type taskNote struct {
+	task   queuetype.TaskID
+	detail string
 }
 
-// repeats adds a key, and reports whether it was there.
-func (a *acceptedKeys) repeats(parent queuetype.TaskID, unique string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	key := childKey{parent, unique}
-	if _, seen := a.seen[key]; seen {
-		return true
+// add reports whether n is new. At the limit it forgets any other note.
+func (s *taskSet) add(n taskNote) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.notes[n]; known {
+		return false
 	}
 
-	if a.seen == nil || len(a.seen) >= maxAcceptedKeys {
-		a.seen = map[childKey]struct{}{}
+	for other := range s.notes {
+		if len(s.notes) < maxTaskNotes {
+			break
+		}
+		delete(s.notes, other)
 	}
-	a.seen[key] = struct{}{}
-	return false
+	if s.notes == nil {
+		s.notes = map[taskNote]struct{}{}
+	}
+	s.notes[n] = struct{}{}
+	return true
+}
+
+func (s *taskSet) has(n taskNote) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, known := s.notes[n]
+	return known
 }
