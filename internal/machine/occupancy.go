@@ -16,7 +16,7 @@ const SagaPrefix = "clatter.saga/"
 // oncePrefix begins the keys in which package once stores its results.
 const oncePrefix = "clatter.once/"
 
-// ExpiryHorizon is the time within which a record must expire to count as [Expiring].
+// ExpiryHorizon is the time within which a record must expire for [Occupancy] to count it as expiring.
 const ExpiryHorizon = time.Hour
 
 const (
@@ -43,21 +43,19 @@ type Occupancy struct {
 	OnceResults        int64            // the part of Keys that package once has stored
 	CallResults        int64            // the results of calls with a OnceKey or a request ID
 
-	Clock         time.Duration // cluster time
-	ExpiringKeys  Expiring      // including finished runs
-	EndingWindows Expiring      // estimated from a sample
+	// These describe the records that end within ExpiryHorizon.
+	Expiring      int64   // the keys and finished runs
+	EndingWindows int64   // the unique keys, estimated from a sample
+	ByteSeconds   float64 // the bytes of each such record times the seconds that it has left
+
+	Clock time.Duration // cluster time
 }
 
-// Expiring sums records that expire within [ExpiryHorizon].
-type Expiring struct {
-	Bytes       int64
-	ByteSeconds float64 // each record's bytes times the seconds that it has left
-}
-
-func (e *Expiring) add(bytes int64, left time.Duration) {
+// addExpiring adds a record to sum, which is a field of o, if it ends soon.
+func (o *Occupancy) addExpiring(sum *int64, bytes int64, left time.Duration) {
 	if left <= ExpiryHorizon {
-		e.Bytes += bytes
-		e.ByteSeconds += float64(bytes) * left.Seconds()
+		*sum += bytes
+		o.ByteSeconds += float64(bytes) * left.Seconds()
 	}
 }
 
@@ -78,7 +76,9 @@ func (m *Machine) Occupancy() *Occupancy {
 		CallResults: m.callResultMemory(),
 		Clock:       time.Duration(m.clock),
 	}
-	o.Windows = m.tasks.WindowOccupancy(m.now(), o.EndingWindows.add)
+	o.Windows = m.tasks.WindowOccupancy(m.now(), func(bytes int64, left time.Duration) {
+		o.addExpiring(&o.EndingWindows, bytes, left)
+	})
 	return o
 }
 
@@ -99,7 +99,7 @@ func (m *Machine) AddKeyOccupancy(o *Occupancy, from string) (next string) {
 
 		size := int64(table.Allocated(recordSize(r)) + keyMemory)
 		if r.Due != 0 {
-			o.ExpiringKeys.add(size, time.Duration(min(r.Left(m.clock, m.now()), math.MaxInt64)))
+			o.addExpiring(&o.Expiring, size, time.Duration(min(r.Left(m.clock, m.now()), math.MaxInt64)))
 		}
 		if strings.HasPrefix(r.Key, oncePrefix) {
 			o.OnceResults += size

@@ -11,10 +11,12 @@ const largeShare = 8
 
 // followData notices that the records outside tasks are being deleted, and that those which expire are renewed.
 func (d *Detector) followData(o *machine.Occupancy) {
-	if d.lasting.falls(dataBytes(o)-o.ExpiringKeys.Bytes, o.Limit/notableShare) {
+	if d.lasting.falls(dataBytes(o)-o.Expiring, o.Limit/notableShare) {
 		d.moved = d.now
 	}
-	if d.expiring.isRenewed(o) {
+
+	// The writes that have filled the cluster may go on for a while, and then stop.
+	if d.expiring.isRenewed(o) && d.now > patience/2 {
 		d.renewed = d.now
 	}
 }
@@ -30,7 +32,7 @@ func dataBytes(o *machine.Occupancy) int64 {
 
 // freedSoon returns the memory that expiry is about to free. A small cache that is renewed frees none.
 func (d *Detector) freedSoon(o *machine.Occupancy) int64 {
-	bytes := o.ExpiringKeys.Bytes + o.EndingWindows.Bytes
+	bytes := o.Expiring + o.EndingWindows
 	renewed := d.renewed != 0 && d.now-d.renewed < machine.ExpiryHorizon
 	if renewed && bytes < o.Limit/largeShare {
 		return 0
@@ -66,8 +68,8 @@ type countdown struct {
 // isRenewed reports whether writes have made up for at least half of the lifetime that has passed.
 func (c *countdown) isRenewed(o *machine.Occupancy) bool {
 	was := *c
-	*c = countdown{clock: o.Clock, byteSeconds: o.ExpiringKeys.ByteSeconds + o.EndingWindows.ByteSeconds}
+	*c = countdown{clock: o.Clock, byteSeconds: o.ByteSeconds}
 
-	passed := float64(o.ExpiringKeys.Bytes+o.EndingWindows.Bytes) * (c.clock - was.clock).Seconds()
+	passed := float64(o.Expiring+o.EndingWindows) * (c.clock - was.clock).Seconds()
 	return was.clock != 0 && passed > 0 && c.byteSeconds > was.byteSeconds-passed/2
 }

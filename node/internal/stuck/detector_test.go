@@ -81,7 +81,7 @@ func TestAClusterThatDrainsSlowlyIsNeverStuck(t *testing.T) {
 		"producers refill a queue": refilled(false, 0),
 		"a fan-out with a cursor":  refilled(true, 1),
 		"keys are being deleted":   func(m uint64) machine.Occupancy { return machine.Occupancy{Keys: 49*mib - int64(m)*20_000} },
-		"keys expire soon":         always(machine.Occupancy{Keys: 49 * mib, ExpiringKeys: machine.Expiring{Bytes: 20 * mib}}),
+		"keys expire soon":         always(machine.Occupancy{Keys: 49 * mib, Expiring: 20 * mib}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			stuck, _ := replay(new(Detector), 100*time.Minute, at)
@@ -106,7 +106,7 @@ func TestAStuckClusterIsReportedWithItsHolders(t *testing.T) {
 			return o
 		},
 		`Queue "a\n\x1b" holds 40.0 MiB, and no worker starts its tasks. Keys hold 9.0 MiB.`: always(machine.Occupancy{
-			Keys: 9 * mib, ExpiringKeys: machine.Expiring{Bytes: 9 * mib}, Queues: queues{"a\n\x1b": {Bytes: 40 * mib, Ready: 1}},
+			Keys: 9 * mib, Expiring: 9 * mib, Queues: queues{"a\n\x1b": {Bytes: 40 * mib, Ready: 1}},
 		}),
 		`Queue "q" holds 49.0 MiB, and no worker starts its tasks.`: func(m uint64) machine.Occupancy {
 			o := only(machine.QueueOccupancy{Ready: 1})

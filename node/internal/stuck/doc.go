@@ -16,7 +16,7 @@
 // It is not stuck either while time will make room, unless the backlog that does not move is larger than what
 // time frees. Time frees the later tasks of queues that move, and the keys and unique windows that end within an
 // hour. Those keys and windows do not count if they have been renewed within the last hour and hold less than
-// 1/8 of the limit, because such a cache takes back what it frees.
+// 1/8 of the limit, because such a cache takes back what it frees. Writes in the first 4 minutes are no renewal.
 //
 // # When a queue moves
 //
