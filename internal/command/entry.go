@@ -447,7 +447,7 @@ const (
 	AutomaticSuffix = "/clatter.auto"
 
 	// UnmarkedSuffix marks a random ID whose client has not said who chose it, from the same version on. It
-	// stands for AutomaticSuffix in a full cluster, and for RequestSuffix otherwise.
+	// stands for RequestSuffix, unless a full cluster would refuse the call then, and for AutomaticSuffix in that case.
 	UnmarkedSuffix = "/clatter.unmarked"
 )
 

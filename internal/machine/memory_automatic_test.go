@@ -57,17 +57,31 @@ func TestAFullClusterAdmitsAutomaticIDsAndKeepsThoseOfPrograms(t *testing.T) {
 }
 
 func TestAutomaticIDsDoNotFillACluster(t *testing.T) {
-	for _, suffix := range automaticSuffixes {
+	c := newReserveBulk(t, version.AutomaticRequestIDs)
+	c.visit(ordinary, -1, "")
+	c.admitted(ordinary, "tasks")
+	c.do(c.owner, command.OpBounds, &command.Bounds{Memory: testMemory + testMemory/50})
+
+	for id := range 2000 {
+		c.clock += second / 5
+		require.Equal(t, command.OK, c.visit(forWork, id, command.AutomaticSuffix).Code)
+	}
+	require.Positive(t, c.admitted(ordinary, "tasks"))
+}
+
+// Such an ID may be a program's own.
+func TestAnUnmarkedIDThatVersion7AdmitsKeepsItsHour(t *testing.T) {
+	for _, caller := range []command.Cmd{ordinary, forWork} {
 		c := newReserveBulk(t, version.AutomaticRequestIDs)
 		c.visit(ordinary, -1, "")
-		c.admitted(ordinary, "tasks")
-		c.do(c.owner, command.OpBounds, &command.Bounds{Memory: testMemory + testMemory/50})
+		c.fillWithEmptyTasks(caller, command.TaskSpec{})
 
-		for id := range 2000 {
-			c.clock += second / 5
-			require.Equal(t, command.OK, c.visit(forWork, id, suffix).Code)
+		for id := range 3000 {
+			c.clock += second
+			require.Equal(t, command.OK, c.visit(caller, id, command.UnmarkedSuffix).Code)
 		}
-		require.Positive(t, c.admitted(ordinary, "tasks"), suffix)
+		c.visit(caller, 0, command.UnmarkedSuffix)
+		require.Equal(t, 1+3000, c.visits())
 	}
 }
 

@@ -33,18 +33,19 @@ func (t *Table) Attach(bounds *command.Bounds) {
 	}
 }
 
-// Run carries out a command under its once key, if it has one. full reports whether the cluster is full.
+// Run carries out a command under its once key, if it has one. noRoom reports whether the cluster would
+// refuse it with an ordinary result.
 // execute is told whether its result will be stored among the automatic ones.
 //
 // All parts are searched, because a call and its repeat may differ in their marks: a node adds one only
 // after it has learned of the version, and a cluster may fill up between the two.
-func (t *Table) Run(a *table.Step, c *command.Cmd, full func() bool, execute func(automatic bool) command.Result) command.Result {
+func (t *Table) Run(a *table.Step, c *command.Cmd, noRoom func() bool, execute func(automatic bool) command.Result) command.Result {
 	if c.Once.Key == "" || a.ClusterVersion < version.Fifth {
 		return t.Keys.named(a, c, execute)
 	}
 
 	plain := *c
-	own := t.unmark(&plain.Once, a.ClusterVersion, full)
+	own := t.unmark(&plain.Once, a.ClusterVersion, noRoom)
 
 	holder := own
 	for _, other := range t.parts() {
@@ -60,7 +61,7 @@ func (t *Table) Run(a *table.Step, c *command.Cmd, full func() bool, execute fun
 }
 
 // unmark removes the suffix of a key, and returns the part that takes a new result of it.
-func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, full func() bool) *Results {
+func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, noRoom func() bool) *Results {
 	cut := func(suffix string) bool {
 		key, marked := strings.CutSuffix(once.Key, suffix)
 		if !marked || key == "" {
@@ -79,7 +80,7 @@ func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, full func() 
 		return &t.Automatic
 	case !cut(command.UnmarkedSuffix):
 		return &t.Keys
-	case full():
+	case noRoom():
 		return &t.Automatic
 	default:
 		return &t.Requests
