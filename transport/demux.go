@@ -1,12 +1,14 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
 	"syscall"
 	"time"
 
+	"github.com/quic-go/quic-go"
 	"golang.org/x/net/ipv4"
 
 	"github.com/clatter-go/clatter/transport/internal/seal"
@@ -31,6 +33,26 @@ func (t *Transport) demux() net.PacketConn {
 		return &udpFilter{UDPConn: u, batch: ipv4.NewPacketConn(u), t: t}
 	}
 	return &plainFilter{PacketConn: t.cfg.Conn, t: t}
+}
+
+// openEndpoint starts quic-go on the socket, with the Transport that configure returns.
+//
+// quic-go refuses a socket on which it cannot forbid fragments, or ask for ECN marks and local addresses, as in
+// gVisor. A node needs none of those, so it then hides the kind of its socket, at the cost of batching.
+func openEndpoint(t *Transport, configure func(net.PacketConn) *quic.Transport) *quicEndpoint {
+	endpoint := configure(t.demux())
+	if _, ok := endpoint.Conn.(*udpFilter); !ok {
+		return &quicEndpoint{Transport: endpoint}
+	}
+
+	// Only this call sets quic-go up without listening or sending.
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	if _, _, err := endpoint.ReadNonQUICPacket(ended, nil); !errors.Is(err, context.Canceled) {
+		t.cfg.Logger.Info("the system refuses a socket option, so packets are read and sent one at a time", "err", err)
+		endpoint = configure(&plainFilter{PacketConn: t.cfg.Conn, t: t})
+	}
+	return &quicEndpoint{Transport: endpoint}
 }
 
 // udpFilter stays a *net.UDPConn for quic-go, so that it reads in batches, offloads
@@ -124,7 +146,7 @@ func (f *udpFilter) WriteTo(b []byte, to net.Addr) (int, error) {
 	return f.t.writeQUIC(f.UDPConn, b, to)
 }
 
-// plainFilter is for a connection that is not a *net.UDPConn.
+// plainFilter is for a connection that is not a *net.UDPConn, or whose options quic-go cannot set.
 type plainFilter struct {
 	net.PacketConn
 	t *Transport

@@ -15,13 +15,14 @@ func (f osFile) Sync() error {
 	return f.pathError("fdatasync", f.retry(syscall.Fdatasync))
 }
 
-// Preallocate reserves with fallocate, or writes zeros where that is unknown.
+// Preallocate reserves with fallocate, or writes zeros where that is unknown or forbidden. A failing disk then
+// fails the write or the next sync.
 func (f osFile) Preallocate(bytes int64) error {
 	if n, err := f.Size(); err != nil || n >= bytes {
 		return err
 	}
 	err := f.retry(func(fd int) error { return syscall.Fallocate(fd, 0, 0, bytes) })
-	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {
+	if err != nil && !IsShortage(err) {
 		return f.fill(bytes)
 	}
 	return f.pathError("fallocate", err)
