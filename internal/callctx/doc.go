@@ -11,4 +11,5 @@
 //     them between watches instead of copying them for each.
 //   - The timeout of a remote worker's attempt, which only the queue reads.
 //   - The attempt that makes a submit, so that the queue notices handlers that repeat their children.
+//   - Where a backup store, which has no logger, reports that it cannot sync its directory.
 package callctx

@@ -10,14 +10,17 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
 // Dir is a [Store] in a directory that all nodes share, such as a Compose volume or a network mount.
-// The directory must exist, so that a missing mount is not taken for an empty store. Files get mode 0600.
+// The directory must exist, so that a missing mount is not taken for an empty store. Files get mode 0600,
+// or on Windows the permissions of the directory. If its file system cannot sync directories, the node logs a warning.
 type Dir string
 
 var _ ConditionalStore = Dir("")
@@ -102,7 +105,7 @@ func (d Dir) write(ctx context.Context, name string, r io.Reader, size int64, pu
 	}
 	folder := filepath.Dir(path)
 	if err = os.Mkdir(folder, 0o700); err == nil {
-		err = vfs.OS().SyncDir(string(d))
+		err = syncNames(ctx, string(d))
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -119,7 +122,20 @@ func (d Dir) write(ctx context.Context, name string, r io.Reader, size int64, pu
 	if err := publish(f.Name(), path); err != nil {
 		return err
 	}
-	return vfs.OS().SyncDir(folder)
+	return syncNames(ctx, folder)
+}
+
+// syncNames makes the names in a directory durable. Some network and FUSE file systems refuse that. No retry
+// would help, and a new cluster would never serve, so such a refusal is only a warning.
+func syncNames(ctx context.Context, dir string) error {
+	err := vfs.OS().SyncDir(dir)
+	for _, refusal := range []error{syscall.EINVAL, syscall.EBADF, errors.ErrUnsupported, fs.ErrPermission} {
+		if errors.Is(err, refusal) {
+			callctx.ReportUnsynced(ctx, err)
+			return nil
+		}
+	}
+	return err
 }
 
 // Get opens a file.
@@ -151,7 +167,7 @@ func (d Dir) List(_ context.Context, folder string) ([]Object, error) {
 		case errors.Is(err, fs.ErrNotExist) && e.Type().IsRegular(): // deleted meanwhile
 		case err != nil:
 			return nil, err
-		case !info.Mode().IsRegular():
+		case info.Mode().Type()&^fs.ModeIrregular != 0: // Go calls the files of OneDrive irregular
 		case !strings.HasPrefix(e.Name(), partialPrefix):
 			all = append(all, Object{Name: folder + "/" + e.Name(), Size: info.Size()})
 		case time.Since(info.ModTime()) > partialLife:

@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/archive/spool"
 )
@@ -26,13 +29,23 @@ type folder struct {
 	name  string
 	calls chan struct{}
 
+	log      *slog.Logger
+	unsynced sync.Once
+
 	stall                time.Duration
 	lists, reads, writes hedge
 }
 
 // newFolder returns a folder that repeats stalled calls early enough for a final backup within leaveTimeout.
-func newFolder(store backup.Store, name string, leaveTimeout time.Duration) *folder {
-	return &folder{store: store, name: name, calls: make(chan struct{}, maxCalls), stall: min(max(leaveTimeout/6, poll), maxStall)}
+func newFolder(store backup.Store, name string, leaveTimeout time.Duration, log *slog.Logger) *folder {
+	return &folder{store: store, name: name, log: log, calls: make(chan struct{}, maxCalls), stall: min(max(leaveTimeout/6, poll), maxStall)}
+}
+
+func (f *folder) warnUnsynced(cause error) {
+	f.unsynced.Do(func() {
+		f.log.Warn("the backup store cannot sync directories, so its newest files may not survive a power loss of its machine; "+
+			"prefer a store on another file system", "err", cause)
+	})
 }
 
 // call runs fn with a time limit for size bytes. After an error, the results of fn must not be read.
@@ -72,7 +85,7 @@ func (f *folder) attempt(ctx context.Context, fn func(context.Context) error) er
 					done <- fmt.Errorf("panic: %v", r)
 				}
 			}()
-			done <- fn(ctx)
+			done <- fn(callctx.WithUnsyncedReport(ctx, f.warnUnsynced))
 		}()
 	case <-ctx.Done():
 	}
