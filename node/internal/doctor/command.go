@@ -1,19 +1,13 @@
 package doctor
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-var (
-	bareWord  = regexp.MustCompile(`^[\pL\pN_./:@+,-]+$`)
-	plainText = regexp.MustCompile("^[^\\pC\\p{Zl}\\p{Zp}\\x{FFFD}\"`$!\\\\]*$") // nothing that double quotes leave special, or that is invisible
-
-	// commandLine matches a command with its quotes, so that nothing in an argument counts as another command.
-	commandLine = regexp.MustCompile(`'clatter (?:"[^"]*"|\$'[^']*'|[^'])*'`)
-)
+// commandLine matches a command with its quotes, so that nothing in an argument counts as another command.
+var commandLine = regexp.MustCompile(`'clatter (?:"[^"]*"|\$'[^']*'|[^'])*'`)
 
 // Command returns a command line, between single quotes, that can be pasted into a shell. The verb
 // is the subcommand with its flags, such as "tasks list --state dead", and args are its arguments.
@@ -37,28 +31,4 @@ func WithFlags(action string, flags []string) string {
 		}
 		return "'clatter" + ShellWords(flags) + strings.TrimPrefix(line, "'clatter")
 	})
-}
-
-// ShellWords quotes each argument for a shell, and puts a space before it.
-func ShellWords(args []string) string {
-	var b strings.Builder
-	for _, arg := range args {
-		switch {
-		case bareWord.MatchString(arg):
-			b.WriteString(" " + arg)
-		case plainText.MatchString(arg):
-			b.WriteString(` "` + arg + `"`)
-		default:
-			b.WriteString(" $'")
-			for i := range len(arg) {
-				if c := arg[i]; c < ' ' || c > '~' || c == '\'' || c == '\\' {
-					fmt.Fprintf(&b, `\%03o`, c)
-				} else {
-					b.WriteByte(c)
-				}
-			}
-			b.WriteString("'")
-		}
-	}
-	return b.String()
 }
