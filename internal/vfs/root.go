@@ -115,7 +115,7 @@ func (r rootFS) lstat(op, name string) (rel string, info fs.FileInfo, err error)
 }
 
 func checkKind(mode fs.FileMode) error {
-	kind := "a special file"
+	var kind string
 	switch {
 	case mode.IsRegular(), mode.IsDir():
 		return nil
@@ -128,6 +128,9 @@ func checkKind(mode fs.FileMode) error {
 		kind = "a socket"
 	case mode&fs.ModeDevice != 0:
 		kind = "a device"
+	default: // it may be the node's own file
+		return irregularError("it is a special file, such as one that OneDrive manages: " +
+			"keep it, and copy the whole data directory to a local folder that is not synchronized")
 	}
 	return irregularError("it is " + kind + ", not a regular file: remove it from the data directory")
 }
@@ -240,8 +243,8 @@ func (r rootFS) Lock(name string) (io.Closer, error) {
 			f, err = existing, openErr
 		}
 	}
-	if heldElsewhere(err) {
-		return nil, withPath("lock", name, ErrLocked)
+	if InUse(err) { // by another program, or by a holder that does not share the file, as lockFile
+		return nil, fmt.Errorf("%w: %w", ErrLocked, err)
 	}
 	if err != nil {
 		return nil, err
@@ -260,7 +263,8 @@ func (r rootFS) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	return withPath("rename "+from+" to", to, r.root.Rename(rel, filepath.Join(filepath.Dir(rel), filepath.Base(to))))
+	err = r.root.Rename(rel, filepath.Join(filepath.Dir(rel), filepath.Base(to)))
+	return withPath("rename "+from+" to", to, renameError(err))
 }
 
 func (r rootFS) openDir(dir string) (*os.File, error) {

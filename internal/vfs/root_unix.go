@@ -19,7 +19,9 @@ func hardLinks(_ *os.File, info fs.FileInfo) (uint64, error) {
 	return 1, nil
 }
 
-// heldElsewhere is false: a lock does not keep others from opening the file.
-func heldElsewhere(error) bool { return false }
+// InUse is false: no program can keep others from opening or replacing a file.
+func InUse(error) bool { return false }
+
+func renameError(err error) error { return err }
 
 func syncNames(dir *os.File) error { return dir.Sync() }

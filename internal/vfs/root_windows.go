@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 
@@ -17,8 +18,17 @@ func hardLinks(f *os.File, _ fs.FileInfo) (uint64, error) {
 	return uint64(info.NumberOfLinks), err
 }
 
-// heldElsewhere recognizes a holder that has opened the file without sharing it, as lockFile does.
-func heldElsewhere(err error) bool { return errors.Is(err, errSharing) }
+// InUse reports whether err says that another program, such as a virus scanner, has a file open without sharing it.
+func InUse(err error) bool { return errors.Is(err, errSharing) }
+
+// renameError corrects the error for a target that is open elsewhere, which Windows reports as a lack of
+// permission. The caller has just written the source in the same directory, so that is the less likely cause.
+func renameError(err error) error {
+	if errors.Is(err, windows.ERROR_ACCESS_DENIED) {
+		return fmt.Errorf("access is denied, or: %w", errSharing)
+	}
+	return err
+}
 
 // flock locks the first byte until the file is closed. os.Root cannot open a file without sharing it.
 func flock(f *os.File) error {
