@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -161,7 +162,9 @@ func TestASecretFileIsMadeOnceAndShared(t *testing.T) {
 	nodes, _ := real(t, 3, func(_ int, c *node.Config) { c.Secret, c.SecretFile = "", file })
 	info, err := os.Stat(file)
 	require.NoError(t, err)
-	require.Equal(t, os.FileMode(0o600), info.Mode())
+	if runtime.GOOS != "windows" { // which has no file modes
+		require.Equal(t, os.FileMode(0o600), info.Mode())
+	}
 	_, err = nodes[2].KV("").Put(t.Context(), "k", []byte("v"))
 	require.NoError(t, err, "all three have the same secret")
 }

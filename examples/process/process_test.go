@@ -137,6 +137,7 @@ func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
 
 	ts.killAllAndRestart(running)
 
+	proc.NeedSignals(t)
 	end := ts.now()
 	require.NoError(t, running[victim].Signal(syscall.SIGTERM))
 	ts.wait(end, `%s left`, victim)

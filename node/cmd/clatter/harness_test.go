@@ -99,9 +99,10 @@ func (p *process) wait(t *testing.T) result {
 	return result{p.Stdout.String(), p.Stderr.String(), p.Cmd.ProcessState.ExitCode()}
 }
 
-// stop sends SIGTERM and waits.
+// stop sends SIGTERM and waits. On Windows it skips the rest of the test.
 func (p *process) stop(t *testing.T) result {
 	t.Helper()
+	proc.NeedSignals(t)
 	require.NoError(t, p.Signal(syscall.SIGTERM))
 	return p.wait(t)
 }

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -66,27 +67,39 @@ func (a *authority) issue(t *testing.T, name string, from, until time.Duration) 
 
 func (f files) trusting(ca string) files { return files{ca, f.cert, f.key} }
 
+func (f files) writeTo(t *testing.T, dir string) {
+	for name, text := range map[string]string{"ca.crt": f.ca, "tls.crt": f.cert, "tls.key": f.key} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+}
+
 // volume is a directory like a Kubernetes Secret: each file is a link through ..data, which is swapped.
+// On Windows, where links need a privilege and a link to a directory cannot be swapped, the files are rewritten.
 type volume string
 
 func newVolume(t *testing.T, f files) volume {
 	v := volume(t.TempDir())
-	for _, name := range []string{"ca.crt", "tls.crt", "tls.key"} {
-		if err := os.Symlink(filepath.Join("..data", name), v.path(name)); err != nil {
-			t.Skipf("no symbolic links: %v", err)
-		}
-	}
 	v.publish(t, f)
+	if runtime.GOOS == "windows" {
+		return v
+	}
+
+	for _, name := range []string{"ca.crt", "tls.crt", "tls.key"} {
+		require.NoError(t, os.Symlink(filepath.Join("..data", name), v.path(name)))
+	}
 	return v
 }
 
 func (v volume) path(name string) string { return filepath.Join(string(v), name) }
 
 func (v volume) publish(t *testing.T, f files) {
-	version := t.TempDir()
-	for name, text := range map[string]string{"ca.crt": f.ca, "tls.crt": f.cert, "tls.key": f.key} {
-		require.NoError(t, os.WriteFile(filepath.Join(version, name), []byte(text), 0o600))
+	if runtime.GOOS == "windows" {
+		f.writeTo(t, string(v))
+		return
 	}
+
+	version := t.TempDir()
+	f.writeTo(t, version)
 	require.NoError(t, os.Symlink(version, v.path("..tmp")))
 	require.NoError(t, os.Rename(v.path("..tmp"), v.path("..data")))
 }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -38,6 +39,10 @@ func TestOnlyWholeAndValidContentsAreApplied(t *testing.T) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "f")
 		publish := func(version, text string) { // as the kubelet does
+			if runtime.GOOS == "windows" { // links need a privilege, and a link to a directory cannot be swapped
+				require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+				return
+			}
 			require.NoError(t, os.Mkdir(filepath.Join(dir, version), 0o700))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, version, "f"), []byte(text), 0o600))
 			require.NoError(t, os.Symlink(version, filepath.Join(dir, "..tmp")))
@@ -48,7 +53,9 @@ func TestOnlyWholeAndValidContentsAreApplied(t *testing.T) {
 			time.Sleep(time.Duration(polls) * conffile.Poll)
 		}
 		publish("..1", "word: one\n")
-		require.NoError(t, os.Symlink("..data/f", path))
+		if runtime.GOOS != "windows" {
+			require.NoError(t, os.Symlink("..data/f", path))
+		}
 		f, err := conffile.Open(path, parseWord)
 		require.NoError(t, err)
 		var log logtest.Buffer

@@ -20,6 +20,7 @@ func TestDigReadsTheAnswers(t *testing.T) {
 	if err != nil {
 		t.Skip("dig is not installed; Debian has it in bind9-dnsutils")
 	}
+	t.Setenv("HOME", t.TempDir()) // hides the user's .digrc; Apple's dig lacks the flag -r
 	instances := slices.Clone(orders)
 	for i := range 100 {
 		instances = append(instances, service.Instance{Name: "many", Addr: fmt.Sprintf("10.1.0.%d:80", i)})
@@ -28,8 +29,7 @@ func TestDigReadsTheAnswers(t *testing.T) {
 	require.NoError(t, err)
 	dig := func(args string) string {
 		t.Helper()
-		// -r ignores the user's .digrc.
-		out, err := exec.CommandContext(t.Context(), path, append([]string{"-r", "@" + host, "-p", port, "+timeout=30"}, strings.Fields(args)...)...).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), path, append([]string{"@" + host, "-p", port, "+timeout=30"}, strings.Fields(args)...)...).CombinedOutput()
 		require.NoError(t, err, "dig %s: %s", args, out)
 		require.NotRegexp(t, "(?i)malformed|mismatch|extra bytes", string(out))
 		return string(out)

@@ -116,6 +116,15 @@ func (p *Process) Exited() bool {
 	}
 }
 
+// NeedSignals skips the rest of the test on Windows. Call it just before the first signal other than
+// [os.Kill], so that the earlier checks run there too.
+func NeedSignals(t testing.TB) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("the rest of the test sends a signal, and Windows can only kill a process")
+	}
+}
+
 // Signal sends a signal. It fails if the process has exited.
 func (p *Process) Signal(s os.Signal) error {
 	if err := p.Cmd.Process.Signal(s); err != nil {
