@@ -52,8 +52,11 @@ func TestSeedFilesAreReadAsTheyAreSaved(t *testing.T) {
 }
 
 func TestEveryWayToWriteAFileURLFindsTheFile(t *testing.T) {
-	path := filepath.ToSlash(seedFile(t, "10.0.0.1:1"))
-	for _, join := range []string{"file://" + path, " 'FILE://" + path + "' ", "file://localhost" + path, "file://" + strings.ReplaceAll(path, " ", "%20")} {
+	native := seedFile(t, "10.0.0.1:1")
+	path := "/" + strings.TrimPrefix(filepath.ToSlash(native), "/") // on Windows, /C:/...
+	for _, join := range []string{
+		"file://" + native, "file://" + path, " 'FILE://" + path + "' ", "file://localhost" + path, "file://" + strings.ReplaceAll(path, " ", "%20"),
+	} {
 		require.Equal(t, addrs("10.0.0.1:1"), ResolveSeeds(t.Context(), []string{join}), join)
 	}
 }
@@ -74,6 +77,7 @@ func seedRounds(t *testing.T, sources []*source) (*List, func() []string) {
 
 func TestAnUnusableSeedIsLoggedOnceWithItsFileAndLine(t *testing.T) {
 	path := seedFile(t, "10.0.0.1:1\r\n10.0.0.2\r[::1]:3\n0.0.0.0:4\n${PEER}:5\nlan://\n10.0.0.7:7 ; 10.0.0.8:8\n")
+	path = filepath.ToSlash(path) // the message quotes it, which would double a backslash
 	sources, err := sourcesOf([]string{"file://" + path})
 	require.NoError(t, err)
 	l, round := seedRounds(t, sources)

@@ -58,7 +58,7 @@ func TestReadySaysWhatKeepsANodeOut(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		missing := filepath.Join(t.TempDir(), "peers.txt")
+		missing := filepath.ToSlash(filepath.Join(t.TempDir(), "peers.txt"))
 		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.Join, cfg.Expect = cfg.Join[:1], 0
 			switch i {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -147,7 +148,7 @@ func TestEachByteOfTheIdentityCounts(t *testing.T) {
 	disk := vfs.NewMem()
 	require.True(t, pledge(disk).started)
 	disk.Crash()
-	const path = "data/" + identityFile
+	path := filepath.Join("data", identityFile)
 	whole, err := vfs.ReadFile(disk, path)
 	require.NoError(t, err)
 	points := 0
