@@ -156,7 +156,8 @@ type Config struct {
 
 	// SecretFile names a file with the secret instead. It is made with 32 random
 	// bytes in hex, mode 0600, where it is missing, and the log says so; but if Dir holds a
-	// cluster, a missing file is an error. Default none.
+	// cluster, a missing file is an error. On Windows, whoever can read the folder can read
+	// the new file. Default none.
 	//
 	// Blank lines, lines that begin with # and padding around a line are ignored. The file may
 	// be UTF-8 or UTF-16, with a byte order mark or without, and have any line endings. A line
