@@ -17,7 +17,7 @@ func TestTheYoungerOfTwoAgentsThatBootstrappedAloneExits(t *testing.T) {
 	dir := t.TempDir()
 	seeds := filepath.Join(dir, "seeds")
 	require.NoError(t, os.WriteFile(seeds, []byte("# none yet\n"), 0o600))
-	sh := shell{}.with("CLATTER_SECRET="+testSecret, "TMPDIR="+dir)
+	sh := shell{}.with("CLATTER_SECRET="+testSecret, "TMPDIR="+dir, "TMP="+dir) // Windows reads TMP
 	var agents [2]agentProcess
 	for i := range agents { // they even have the same name
 		a := &agents[i]

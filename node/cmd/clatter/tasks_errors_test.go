@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -28,8 +29,12 @@ func TestErrorsAreCountedAndLeadToTheirTasks(t *testing.T) {
 
 Counted 3 tasks (dead, or unfinished after a failed attempt).
 `, r.stdout)
-		list := "  clatter --addr " + m.pod.cfg.Listen + " tasks list mail --state dead,retry,ready,scheduled,waiting,running --error "
-		require.Equal(p, []string{list + `"smtp: refused"`, list + `$'it\047s $HOME'`, ""}, strings.Split(r.stderr, "\n")[1:])
+		states, quoted := "dead,retry,ready,scheduled,waiting,running", `$'it\047s $HOME'`
+		if runtime.GOOS == "windows" { // the commands are quoted for PowerShell
+			states, quoted = `"`+states+`"`, `"it's $([char]36)HOME"`
+		}
+		list := "  clatter --addr " + m.pod.cfg.Listen + " tasks list mail --state " + states + " --error "
+		require.Equal(p, []string{list + `"smtp: refused"`, list + quoted, ""}, strings.Split(r.stderr, "\n")[1:])
 		require.Len(p, m.listed("--state=dead,retry", "--error=it's $HOME"), 1)
 
 		require.Contains(p, m.exits(exitOK, "tasks", "errors", "mail", "--state=all").stdout, "4 tasks (all), 1 without an error")
@@ -62,6 +67,7 @@ func TestErrorsAreCountedInEveryUnfinishedState(t *testing.T) {
 		require.JSONEq(p, `{"tasks": 3, "errors": [{"err": "refused", "tasks": 3, "search": "refused"}], "other": 0}`,
 			m.exits(exitOK, "tasks", "errors", "mail", "-o=json").stdout)
 		_, hint, _ := strings.Cut(m.exits(exitOK, "tasks", "errors", "mail").stderr, "tasks list mail")
+		hint = strings.ReplaceAll(hint, `"`, "") // for PowerShell, a list is quoted
 		require.Subset(p, m.listed(strings.Fields(hint)...), []string{running, retry, ready})
 
 		require.Contains(p, m.exits(exitOK, "tasks", "run-now", "mail", "--state=retry", "--error=other", "-y").stdout, "0 tasks")
