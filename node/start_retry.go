@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -13,23 +14,23 @@ import (
 // this size. A program that keeps one for longer, such as an editor, needs an operator.
 const scannerPatience = 30 * time.Second
 
-// startPastScanners repeats a start that fails because another program has one of the node's files open, which
-// only Windows lets it do. Repeating all of it covers every file that a start reads or replaces.
-func startPastScanners(ctx context.Context, cfg Config) (*Node, error) {
+// pastScanners repeats a start that fails because another program has one of its files open, which only Windows
+// lets it do. Repeating all of it covers every file that a start reads or replaces.
+func pastScanners(ctx context.Context, log *slog.Logger, start func() error) error {
 	pauses := wait.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 	until := time.Now().Add(scannerPatience)
 
 	for first := true; ; first = false {
-		n, err := startChecked(ctx, cfg)
+		err := start()
 		if !vfs.InUse(err) {
-			return n, err
+			return err
 		}
 
 		if first {
-			cfg.Logger.Warn("the start waits for a file that another program has open", "err", err)
+			log.Warn("the start waits for a file that another program has open", "err", err)
 		}
 		if time.Now().After(until) || !pauses.Sleep(ctx) {
-			return nil, fmt.Errorf("%w; close the program that has it open, and exclude the node's files from virus scanners and backup tools", err)
+			return fmt.Errorf("%w; close the program that has it open, and exclude the node's files from virus scanners and backup tools", err)
 		}
 	}
 }
