@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +23,7 @@ import (
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/transport"
 )
 
 // refusedCall is a system call that fails with errno if its arguments, from the second on, begin with args.
@@ -103,6 +106,30 @@ func TestNodesServeWhereAnOptionalSystemCallIsRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node opens a second socket to find out who is behind a load balancer.
+func TestASeedIsLocatedWhereASocketOptionIsRefused(t *testing.T) {
+	testsize.Large(t)
+	inSandbox(t, refusedCall{unix.SYS_SETSOCKOPT, []uint32{unix.IPPROTO_IP, unix.IP_MTU_DISCOVER}, unix.EOPNOTSUPP}, func() {
+		open := func() (net.PacketConn, error) {
+			return new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
+		}
+		start := func(name string) *transport.Transport {
+			conn, err := open()
+			require.NoError(t, err)
+			wire, err := transport.New(transport.Config{
+				Name: name, Boot: 1, Cluster: "test", Conn: conn, NewConn: open, Logger: quiet(),
+				Advertise: netip.MustParseAddrPort(conn.LocalAddr().String()), Secrets: [][]byte{[]byte("a secret of the tests")},
+			})
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = wire.Close() })
+			return wire
+		}
+
+		_, err := start("a").Locate(t.Context(), start("b").Self().Addr)
+		require.NoError(t, err)
+	})
 }
 
 func TestAFullDiskIsNotTakenForARefusedFallocate(t *testing.T) {

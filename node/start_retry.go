@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -14,23 +13,23 @@ import (
 // this size. A program that keeps one for longer, such as an editor, needs an operator.
 const scannerPatience = 30 * time.Second
 
-// pastScanners repeats a start that fails because another program has one of its files open, which only Windows
-// lets it do. Repeating all of it covers every file that a start reads or replaces.
-func pastScanners(ctx context.Context, log *slog.Logger, start func() error) error {
+// startPastScanners repeats a start that fails because another program has a file of the data directory open, which
+// only Windows lets it do. Repeating all of it covers every file that a start reads or replaces there.
+func startPastScanners(ctx context.Context, cfg Config) (*Node, error) {
 	pauses := wait.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 	until := time.Now().Add(scannerPatience)
 
 	for first := true; ; first = false {
-		err := start()
+		n, err := startChecked(ctx, cfg)
 		if !vfs.InUse(err) {
-			return err
+			return n, err
 		}
 
 		if first {
-			log.Warn("the start waits for a file that another program has open", "err", err)
+			cfg.Logger.Warn("the start waits for a file that another program has open", "err", err)
 		}
 		if time.Now().After(until) || !pauses.Sleep(ctx) {
-			return fmt.Errorf("%w; close the program that has it open, and exclude the node's files from virus scanners and backup tools", err)
+			return nil, fmt.Errorf("%w; close the program that has it open, and exclude the node's files from virus scanners and backup tools", err)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -66,6 +68,33 @@ func TestAStartOutlastsAScannerOfAnyOfItsFiles(t *testing.T) {
 	}
 }
 
+func TestAStartOutlastsAScannerOfAFileOfSettings(t *testing.T) {
+	cfg := usedDirectory(t)
+	policy := filepath.Join(t.TempDir(), "policy.yaml")
+	require.NoError(t, os.WriteFile(policy, []byte("roles:\n  - nodes: [\"*\"]\n    vote: true\n"), 0o600))
+	cfg.Authorize = node.PolicyFile(policy)
+
+	time.AfterFunc(300*time.Millisecond, scan(t, policy, 0))
+	startNode(t, cfg)
+}
+
+func TestAReadOnlyFileIsNotTakenForAScannedOne(t *testing.T) {
+	cfg := usedDirectory(t)
+	identity := filepath.Join(cfg.Dir, "node.json")
+	require.NoError(t, os.Chmod(identity, 0o400))
+	t.Cleanup(func() { assert.NoError(t, os.Chmod(identity, 0o600)) })
+	var log logtest.Buffer
+	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+
+	n, err := node.Start(t.Context(), cfg)
+	if err == nil { // some versions of Windows replace such a file
+		require.NoError(t, n.Close())
+	} else {
+		require.ErrorIs(t, err, fs.ErrPermission)
+	}
+	require.Zero(t, log.Count("the start waits"))
+}
+
 func TestAFileThatStaysOpenIsNotBlamedOnAnotherNode(t *testing.T) {
 	cfg := usedDirectory(t)
 	scan(t, filepath.Join(cfg.Dir, "LOCK"), windows.FILE_SHARE_READ)
@@ -76,6 +105,9 @@ func TestAFileThatStaysOpenIsNotBlamedOnAnotherNode(t *testing.T) {
 	require.ErrorContains(t, err, "LOCK")
 	require.ErrorContains(t, err, "close the program that has it open")
 	require.NotErrorIs(t, err, node.ErrDirInUse)
+
+	_, err = vfs.OS().Lock(filepath.Join(cfg.Dir, "LOCK")) // as for a recovery
+	require.True(t, vfs.InUse(err), "%v", err)
 }
 
 func TestASecondNodeInADirectoryDoesNotWait(t *testing.T) {

@@ -35,24 +35,24 @@ func (t *Transport) demux() net.PacketConn {
 	return &plainFilter{PacketConn: t.cfg.Conn, t: t}
 }
 
-// openEndpoint starts quic-go on the socket, with the Transport that configure returns.
+// startQUIC returns the QUIC transport that configure makes for a socket.
 //
-// quic-go refuses a socket on which it cannot forbid fragments, or ask for ECN marks and local addresses, as in
-// gVisor. A node needs none of those, so it then hides the kind of its socket, at the cost of batching.
-func openEndpoint(t *Transport, configure func(net.PacketConn) *quic.Transport) *quicEndpoint {
-	endpoint := configure(t.demux())
-	if _, ok := endpoint.Conn.(*udpFilter); !ok {
-		return &quicEndpoint{Transport: endpoint}
+// quic-go refuses a UDP socket on which it cannot forbid fragments, or ask for ECN marks and local addresses, as in
+// gVisor. A node needs none of those, so it then uses plain, which is the same socket with its kind hidden, at the
+// cost of batching. refusal says why.
+func startQUIC(socket, plain net.PacketConn, configure func(net.PacketConn) *quic.Transport) (q *quic.Transport, refusal error) {
+	q = configure(socket)
+	if _, ok := socket.(syscall.Conn); !ok {
+		return q, nil
 	}
 
 	// Only this call sets quic-go up without listening or sending.
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, _, err := endpoint.ReadNonQUICPacket(ended, nil); !errors.Is(err, context.Canceled) {
-		t.cfg.Logger.Info("the system refuses a socket option, so packets are read and sent one at a time", "err", err)
-		endpoint = configure(&plainFilter{PacketConn: t.cfg.Conn, t: t})
+	if _, _, err := q.ReadNonQUICPacket(ended, nil); !errors.Is(err, context.Canceled) {
+		return configure(plain), err
 	}
-	return &quicEndpoint{Transport: endpoint}
+	return q, nil
 }
 
 // udpFilter stays a *net.UDPConn for quic-go, so that it reads in batches, offloads

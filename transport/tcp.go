@@ -86,7 +86,7 @@ func (t *Transport) runTunnel(c *tunnel.Conn) {
 
 // endpoint returns QUIC on a socket that serves one connection, and the function that closes both.
 func endpoint(socket net.PacketConn) (q *quic.Transport, release func()) {
-	q = &quic.Transport{Conn: socket}
+	q, _ = startQUIC(socket, struct{ net.PacketConn }{socket}, func(conn net.PacketConn) *quic.Transport { return &quic.Transport{Conn: conn} })
 	return q, func() { _, _ = socket.Close(), q.Close() }
 }
 

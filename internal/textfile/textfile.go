@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,7 +23,7 @@ const appendedRun = 16
 // Read returns the bytes of a file of at most MaxSize. It follows links and reads pipes: secret
 // volumes and shells provide files that way.
 func Read(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -49,16 +49,16 @@ func openFile(name string, flags int) (*os.File, error) {
 	return f, nil
 }
 
-// lockFile opens the file without sharing it.
+// lockFile locks a byte of the file, so that a holder differs from a scanner, which only has it open.
 func lockFile(name string) (io.Closer, error) {
-	f, err := createFile(name, 0, syscall.OPEN_ALWAYS)
-	if errors.Is(err, errSharing) {
-		err = ErrLocked
-	}
+	f, err := createFile(name, syscall.FILE_SHARE_READ|syscall.FILE_SHARE_WRITE, syscall.OPEN_ALWAYS)
 	if err != nil {
 		return nil, &fs.PathError{Op: "lock", Path: name, Err: err}
 	}
-	return f, nil
+	if err := flock(f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return lockedFile{f}, nil
 }
 
 func createFile(name string, share, how uint32) (*os.File, error) {

@@ -243,9 +243,6 @@ func (r rootFS) Lock(name string) (io.Closer, error) {
 			f, err = existing, openErr
 		}
 	}
-	if InUse(err) { // by another program, or by a holder that does not share the file, as lockFile
-		return nil, fmt.Errorf("%w: %w", ErrLocked, err)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +261,7 @@ func (r rootFS) Rename(from, to string) error {
 		return err
 	}
 	err = r.root.Rename(rel, filepath.Join(filepath.Dir(rel), filepath.Base(to)))
-	return withPath("rename "+from+" to", to, renameError(err))
+	return renameError(withPath("rename "+from+" to", to, err), to)
 }
 
 func (r rootFS) openDir(dir string) (*os.File, error) {

@@ -22,6 +22,6 @@ func hardLinks(_ *os.File, info fs.FileInfo) (uint64, error) {
 // InUse is false: no program can keep others from opening or replacing a file.
 func InUse(error) bool { return false }
 
-func renameError(err error) error { return err }
+func renameError(err error, _ string) error { return err }
 
 func syncNames(dir *os.File) error { return dir.Sync() }

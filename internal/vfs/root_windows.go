@@ -21,16 +21,19 @@ func hardLinks(f *os.File, _ fs.FileInfo) (uint64, error) {
 // InUse reports whether err says that another program, such as a virus scanner, has a file open without sharing it.
 func InUse(err error) bool { return errors.Is(err, errSharing) }
 
-// renameError corrects the error for a target that is open elsewhere, which Windows reports as a lack of
-// permission. The caller has just written the source in the same directory, so that is the less likely cause.
-func renameError(err error) error {
-	if errors.Is(err, windows.ERROR_ACCESS_DENIED) {
-		return fmt.Errorf("access is denied, or: %w", errSharing)
+// renameError makes [InUse] true of a target that is open elsewhere, which Windows reports as a lack of
+// permission. The caller has just written in the same directory, so that is unlikely unless the target is read-only.
+func renameError(err error, target string) error {
+	if !errors.Is(err, windows.ERROR_ACCESS_DENIED) {
+		return err
 	}
-	return err
+	if info, statErr := os.Stat(target); statErr == nil && info.Mode().Perm()&0o200 == 0 {
+		return err
+	}
+	return fmt.Errorf("%w (or: %w)", err, errSharing)
 }
 
-// flock locks the first byte until the file is closed. os.Root cannot open a file without sharing it.
+// flock locks the first byte until the file is closed.
 func flock(f *os.File) error {
 	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
 	err := windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, 1, 0, new(windows.Overlapped))

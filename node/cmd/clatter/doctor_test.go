@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,8 +63,8 @@ func advisedCommands(t *testing.T, name string) (lines []string) {
 func TestEveryCommandThatDoctorAdvisesIsAcceptedAsPrinted(t *testing.T) {
 	testsize.LargeRaced(t)
 	t.Parallel()
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("the command lines are split by bash")
+	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
+		t.Skip("the command lines are split by bash, and on Windows they are quoted for PowerShell")
 	}
 	for _, name := range []string{"mail", "-mail", "ada's 'clatter mail'; #1 *", "ada's \"$mail\"!\\\t1é"} {
 		lines := advisedCommands(t, name)
@@ -102,8 +103,8 @@ func TestEveryCommandThatDoctorAdvisesIsAcceptedAsPrinted(t *testing.T) {
 func (s shell) paste(t *testing.T, text string) int {
 	t.Helper()
 	bash, err := exec.LookPath("bash")
-	if err != nil {
-		t.Skip("the commands are run by bash")
+	if err != nil || runtime.GOOS == "windows" {
+		t.Skip("the commands are run by bash, and on Windows they are quoted for PowerShell")
 	}
 	lines := regexp.MustCompile(`'(clatter (?:"[^"]*"|[^'])*)'`).FindAllStringSubmatch(text, -1)
 	for _, line := range lines {

@@ -40,7 +40,7 @@ func ReloadPath(path string) string {
 
 func irregular(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && !info.Mode().IsRegular()
+	return err == nil && info.Mode().Type()&^os.ModeIrregular != 0 // Go calls the files of OneDrive irregular
 }
 
 // File is a file that has been read.

@@ -70,7 +70,7 @@ func Claim(files vfs.FS, dir, name string) (Identity, error) {
 		return Identity{}, fmt.Errorf("make the data directory %s: %w", dir, err)
 	}
 	files, lock, err := vfs.LockDir(files, dir, lockFile)
-	if errors.Is(err, vfs.ErrLocked) && !vfs.InUse(err) {
+	if errors.Is(err, vfs.ErrLocked) {
 		return Identity{}, fmt.Errorf("data directory %s: %w: give each node its own", dir, ErrInUse)
 	}
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
-	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 const (
@@ -239,9 +238,6 @@ func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
 	for i := range all {
 		wg.Go(func() {
 			some, err := Open(path, log)
-			for vfs.InUse(err) { // on Windows, while the winner removes its temporary link; node.Start also tries again
-				some, err = Open(path, log)
-			}
 			if err != nil {
 				t.Error(err)
 				return
