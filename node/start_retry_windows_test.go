@@ -71,7 +71,7 @@ func TestAStartOutlastsAScannerOfAnyOfItsFiles(t *testing.T) {
 func TestAStartOutlastsAScannerOfAFileOfSettings(t *testing.T) {
 	cfg := usedDirectory(t)
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
-	require.NoError(t, os.WriteFile(policy, []byte("roles:\n  - nodes: [\"*\"]\n    vote: true\n"), 0o600))
+	require.NoError(t, os.WriteFile(policy, []byte("roles:\n  voters:\n    nodes: [node-*]\n    vote: true\n"), 0o600))
 	cfg.Authorize = node.PolicyFile(policy)
 
 	time.AfterFunc(300*time.Millisecond, scan(t, policy, 0))
