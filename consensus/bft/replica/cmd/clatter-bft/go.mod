@@ -5,8 +5,8 @@ module github.com/clatter-go/clatter/consensus/bft/replica/cmd/clatter-bft
 go 1.26.0
 
 require (
-	github.com/clatter-go/clatter v0.0.0-20270104190142-08e20e6b2781
-	github.com/clatter-go/clatter/consensus/bft/replica v0.0.0-20270104190142-08e20e6b2781
+	github.com/clatter-go/clatter v0.0.0-20270104215824-3a9a4cf34dff
+	github.com/clatter-go/clatter/consensus/bft/replica v0.0.0-20270104215824-3a9a4cf34dff
 	github.com/spf13/cobra v1.10.2
 	github.com/stretchr/testify v1.12.1
 )
