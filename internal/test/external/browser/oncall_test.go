@@ -176,6 +176,12 @@ func (b *tab) fill(field, keys string) {
 	b.do(chromedp.KeyEvent(kb.Backspace + keys))
 }
 
+// seeNoMatch waits for a count of 0, which a substring would not tell from 50.
+func (b *tab) seeNoMatch() {
+	b.t.Helper()
+	b.wait(`[...document.querySelectorAll('.outcome')].some(e => e.textContent.startsWith('0 matching'))`)
+}
+
 func (b *tab) rows(selector string, n int) {
 	b.t.Helper()
 	b.wait(script("document.querySelectorAll(%s).length === ", selector) + fmt.Sprint(n))
@@ -314,12 +320,26 @@ func (o *onCall) onlyTheFilterThatIsSeen(t *testing.T, b *tab) {
 	// Neither no match nor a match by ID offers an action on all matches.
 	id := b.text(find(taskRows+" a", "") + ".textContent")
 	b.fill("error", "no such error"+kb.Enter)
-	b.see(".outcome", "0 matching")
+	b.seeNoMatch()
 	b.wait(noBulkAction)
 	b.fill("error", "")
 	b.fill("text", id+kb.Enter)
 	b.see(".outcome", "This task has that ID")
 	b.wait(noBulkAction)
+
+	// A key that is pressed right after Enter, before the page has redrawn, is kept.
+	b.open("queue?name=orders&state=dead&error=no+such+error")
+	b.seeNoMatch()
+	b.text(`(e => {
+		for (const text of ['sold', 'sold out']) {
+			e.value = text;
+			e.dispatchEvent(new Event('input'));
+			if (text === 'sold') e.form.requestSubmit();
+		}
+		return '';
+	})(document.getElementById('search-error'))`)
+	b.see(".outcome", "50 matching")
+	b.see("form.filter button.solid", "Search") // which marks a text that is not applied
 
 	// A question does not outlast its filter.
 	b.open("queue?name=orders&state=dead&error=sold+out")
@@ -350,7 +370,7 @@ func (o *onCall) retryOneError(t *testing.T, b *tab) {
 	b.onEachScreen("redrive", nil)
 	b.confirm("")
 	b.succeeded("Redrove 600 tasks")
-	b.see(".outcome", "0 matching")
+	b.seeNoMatch()
 	s := o.stats(t)
 	require.Equal(t, []int{600, 1}, []int{s.Ready, s.Dead})
 
@@ -384,7 +404,7 @@ func (o *onCall) hostileTexts(t *testing.T, b *tab) {
 	b.inspected("hostile-dialog")
 	b.confirm("hostile")
 	b.succeeded("Deleted 1 task ")
-	b.see(".outcome", "0 matching")
+	b.seeNoMatch()
 
 	var left []string
 	for task, err := range q.List(t.Context(), workqueue.Filter{}) {
