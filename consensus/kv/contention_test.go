@@ -279,7 +279,7 @@ func TestATransactionThatOnlyReadsAContendedKeyGetsItsTurn(t *testing.T) {
 }
 
 func TestASlowFunctionGetsItsShare(t *testing.T) {
-	testsize.Large(t)
+	testsize.LargeRaced(t)
 	inContendedCluster(t, func(t *testing.T, c *nodetest.Cluster, leader int) {
 		startContest(t, c, oneEach, func(ctx context.Context, i int, k *kv.KV) error {
 			_, err := kv.MapOf[int](k).Update(ctx, "hot", func(*int) error {
@@ -343,7 +343,7 @@ func TestAContenderThatStopsInItsTurnDelaysTheOthersOnlyForThatTurn(t *testing.T
 }
 
 func TestTurnsGoOnUnderANewLeader(t *testing.T) {
-	testsize.Large(t)
+	testsize.LargeRaced(t)
 	inContendedCluster(t, func(t *testing.T, c *nodetest.Cluster, leader int) {
 		s := startContest(t, c, oneEach, increment)
 		s.requireFair(t, oneEach)

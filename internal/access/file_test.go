@@ -130,7 +130,7 @@ func longCalls(ctx context.Context, owner, n *node.Node, name string) map[string
 }
 
 func TestAChangeEndsTheLongCallsThatItForbidsAndNoOthers(t *testing.T) {
-	testsize.Large(t)
+	testsize.LargeRaced(t)
 	withFile(t, granting("write: [kept*, lost*]"), func(t *testing.T, ctx context.Context, c *nodetest.Cluster, change func(string)) {
 		n, ended := c.Node(unguarded), map[string]chan error{} // only the voters know of the change
 		for _, name := range []string{"kept", "lost"} {
@@ -174,7 +174,7 @@ func TestAChangeEndsTheLongCallsThatItForbidsAndNoOthers(t *testing.T) {
 }
 
 func TestALeaderThatLosesItsVoteIsReplacedButAMajorityCannotLoseIt(t *testing.T) {
-	testsize.Large(t)
+	testsize.LargeRaced(t)
 	withFile(t, granting("write: [k]"), func(t *testing.T, ctx context.Context, c *nodetest.Cluster, change func(string)) {
 		failed := func() float64 {
 			all := must(c.Node(app).Metrics(ctx))
