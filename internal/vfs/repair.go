@@ -19,6 +19,10 @@ var errUnrepaired = errors.New("after an earlier disk error, writes to the file 
 // safe to write. It reports whether the disk held anything else, which means that an earlier write
 // has failed. An intact file is synced once and not written, so it needs no free space.
 //
+// Linux keeps the pages of a failed fsync in its cache and marks them as clean. Recent ext4 also loses
+// everything that is later written through such a page, if its block had never been written before. So
+// Repair reads the file past the cache, rewrites the pages that differ, and drops the cached ones.
+//
 // If Repair is interrupted, the file is no worse than a reboot would have left it.
 func Repair(f File, want []byte) (repaired bool, err error) {
 	if err := f.Sync(); err != nil {

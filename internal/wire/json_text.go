@@ -109,7 +109,8 @@ func JSONText(b []byte) (doc []byte, ok bool) {
 }
 
 // Converted returns the converted form of a payload in text form, if it has one, and otherwise b. A
-// digest of the result is the same whichever form a node has chosen.
+// digest of the result is the same whichever form a node has chosen, so the repeat of an idempotent
+// submit still matches after an upgrade to cluster version 4.
 func Converted(b []byte) []byte {
 	if doc, ok := JSONText(b); ok {
 		if converted, _, err := ConvertJSON(doc); err == nil {

@@ -16,8 +16,9 @@ import (
 
 func init() { column(condition{name: "backlog", run: workUnderBacklog}) }
 
-// workUnderBacklog runs the workload while another tenant's fan-out keeps the memory full. Then the
-// fan-out stops, and its tasks must finish although nobody deletes anything or raises the limit.
+// workUnderBacklog runs the workload while another tenant's fan-out keeps the memory full. Meanwhile a
+// node restarts, and the row begins a second name. Then the fan-out stops, and its tasks must finish although
+// nobody deletes anything or raises the limit.
 func workUnderBacklog(c *cell) {
 	c.startAll()
 	f := newFanOut(c)

@@ -61,6 +61,9 @@ func init() { column(condition{name: "web_traffic", run: serveWebTraffic}) }
 
 // serveWebTraffic makes the application nodes serve requests beside the workload, and stalls the
 // cluster meanwhile. Half of the workload's own steps are abandoned too.
+//
+// The requests arrive at a fixed rate, and between 0.1% and 50% of them are abandoned. None may be refused, those
+// whose client stays must succeed from recoveredAt on, and none of their locks may be left.
 func serveWebTraffic(c *cell) {
 	c.startAll()
 	c.addNames(2)
