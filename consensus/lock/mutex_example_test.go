@@ -1,0 +1,106 @@
+package lock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/node"
+)
+
+// Do waits for the lock, runs the function and unlocks. Prefer it to Lock unless the lock must
+// outlive one function.
+func ExampleMutex_Do() {
+	ctx := context.Background()
+	n, err := node.Start(ctx, node.Config{Logger: slog.New(slog.DiscardHandler)}) // a cluster of one
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Leave(ctx)
+
+	// This context is cancelled before anyone else can get the lock, so pass it to all the work.
+	// The token rises with every holder, which lets a database refuse a holder that was paused.
+	send := func(ctx context.Context, h *lock.Hold) error {
+		fmt.Println("sending the invoice with token", h.Token())
+		return ctx.Err()
+	}
+
+	// The callers take turns, whether they are on one node or on several.
+	var callers sync.WaitGroup
+	for range 3 {
+		callers.Go(func() {
+			err := n.Mutex("invoice/42").Do(ctx, send)
+			if errors.Is(err, lock.ErrLost) {
+				fmt.Println("the work may have overlapped with the next holder's")
+			} else if err != nil {
+				fmt.Println("not sent:", err)
+			}
+		})
+	}
+	callers.Wait()
+	// Output:
+	// sending the invoice with token 1
+	// sending the invoice with token 2
+	// sending the invoice with token 3
+}
+
+// Lock waits for the lock and returns a hold, which the caller must unlock. Its context limits
+// only the wait, so do the work under the hold's context.
+func ExampleMutex_Lock() {
+	ctx := context.Background()
+	n, err := node.Start(ctx, node.Config{Logger: slog.New(slog.DiscardHandler)}) // a cluster of one
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Leave(ctx)
+
+	waiting, cancel := context.WithTimeout(ctx, time.Minute)
+	h, err := n.Mutex("invoice/42").Lock(waiting)
+	cancel() // this does not release the lock
+	if err != nil {
+		fmt.Println("not locked:", err) // there is nothing to unlock
+		return
+	}
+
+	// The hold's context is cancelled when the lock is lost or unlocked.
+	work := h.Context()
+	fmt.Println("may work:", work.Err() == nil)
+
+	if err := h.Unlock(ctx); err != nil {
+		fmt.Println("unlocking:", err)
+	}
+	fmt.Println("may work:", work.Err() == nil)
+	// Output:
+	// may work: true
+	// may work: false
+}
+
+// TryLock fails instead of waiting, so a job can skip what another caller is already doing.
+func ExampleMutex_TryLock() {
+	ctx := context.Background()
+	n, err := node.Start(ctx, node.Config{Name: "alice", Logger: slog.New(slog.DiscardHandler)}) // a cluster of one
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Leave(ctx)
+
+	h, err := n.Mutex("invoice/42").TryLock(ctx, lock.WithOwner("nightly billing"))
+	if err != nil {
+		fmt.Println("not locked:", err)
+		return
+	}
+	defer h.Unlock(ctx)
+
+	// A second call is refused, even on the same node. The error says who holds the lock.
+	_, err = n.Mutex("invoice/42").TryLock(ctx)
+	if held, ok := errors.AsType[*lock.LockedError](err); ok {
+		fmt.Printf("skipping: held by %s on %s\n", held.Holder.Label, held.Holder.Node)
+	}
+	// Output:
+	// skipping: held by nightly billing on alice
+}
