@@ -24,8 +24,8 @@ func NewPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n}} }
 //   - A wait returns only when a worker is free, even after its context has ended, so the attempt can time out.
 //   - A hung handler keeps its worker, so n of them block all queues of the pool.
 //
-// No pool can limit a goroutine that works while another one of the same handler waits, so join all waits
-// before the work that the size protects.
+// No pool can limit a goroutine that works while another one of the same handler waits, or one that outlives
+// its handler. Join all waits before the work that the size protects.
 func NewStrictPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n, Strict: true}} }
 
 const maxWeight = 1_000_000
