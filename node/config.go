@@ -63,8 +63,9 @@ type Config struct {
 
 	// Advertise is the host:port that peers dial; without a port, that of the socket. A node that
 	// nobody reaches there is a client of the others and never votes. Default: the address of the
-	// socket. If that is a wildcard, it is the address from which the seeds are reached, or else the
-	// machine's only or primary address; where that is ambiguous, Start returns an error.
+	// socket. If that is a wildcard, it is the machine's address that the seeds list, or else the one from
+	// which they are reached, or else its only or primary address. If several qualify, Start lists them
+	// in an error.
 	Advertise string
 
 	// Join names the seeds: "host:port", "dns://name:port", "srv://_svc._udp.name",

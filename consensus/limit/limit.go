@@ -49,9 +49,9 @@ import (
 
 // Limit says how much may be taken of each key.
 type Limit struct {
-	Rate  float64       // tokens that come back every Per
+	Rate  float64       // tokens that come back every Per; at most 10^12
 	Per   time.Duration // default 1 s
-	Burst int           // tokens of a full bucket, which can be taken at once; default Rate, at least 1
+	Burst int           // tokens of a full bucket, which can be taken at once; default Rate, from 1 to 10^9
 	Mode  Mode          // how this Limiter decides: others of its name may do it otherwise; default Leased
 
 	// OnMismatch says what happens if the cluster stores another Rate, Per or Burst for the name.

@@ -181,9 +181,9 @@ func WithMaxHold(d time.Duration) Option {
 // LockAll, which have no Try of their own.
 func NoWait() Option { return func(r *request) { r.Try = true } }
 
-// Reentrant lets Lock nest under the context of a hold of the same lock, alone or with
-// others: same token, and the name is free when all have been unlocked. Without it that is
-// [ErrDeadlock].
+// Reentrant allows a request for a lock under the context of its own hold, which otherwise fails with
+// [ErrDeadlock]. Add it to the inner request, which may include other locks. Both holds then have the
+// same token, and the lock is free when both are unlocked.
 func Reentrant() Option { return func(r *request) { r.reentrant = true } }
 
 // Lock waits in line until the lock is granted. ctx bounds the waiting only: the hold's

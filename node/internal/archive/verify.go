@@ -13,8 +13,8 @@ import (
 	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 
-// verifyEvery is the time between two backups that a process decodes. Decoding a state of small records takes
-// as much memory as that state, so the others are only read back and compared.
+// verifyEvery is the time between two backups that a process decodes. Decoding discards payloads and long values,
+// but a state of small records takes its own size again, so the others are only read back and compared.
 const verifyEvery = time.Hour
 
 // collectAbove is the size of a backup after which garbage is collected. A collection that has run during

@@ -24,6 +24,8 @@ const (
 // select an address that has appeared since the start, and that address evidently leads to the cluster.
 // A missing address proves nothing, because many systems remove it while its link is down.
 //
+// The new address must have the same IP version, and be on the same interface or in the same subnet.
+//
 // A Watch is not safe for concurrent use.
 type Watch struct {
 	list   func() ([]assigned, error)

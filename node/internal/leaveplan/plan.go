@@ -1,4 +1,19 @@
 // Package leaveplan divides the time that a node has for leaving into stages.
+//
+// node.Run waits up to 40% of LeaveTimeout for its functions, and calls Leave with the rest. Leave keeps a
+// reserve for its last steps: the second half of its time, or the last 10 s if that is less. Both first set
+// aside the time for a final backup. Each step then has a latest moment:
+//
+//   - At the start of the reserve, handlers, reservations and the API's tasks are told to stop, and then
+//     leaders and other holders. Without a deadline, handlers are told after Workers.Drain, and
+//     reservations and the API's tasks after 30 s.
+//   - After half of the time, functions under Do are told to stop, but not before the handlers. Without a
+//     deadline, they are told after 10 s.
+//   - At 50% of the reserve, API sessions end. Without a deadline, they end after 35 s.
+//   - At 65% of the reserve, tasks, locks, leaderships and sessions are released. Without a deadline, that
+//     happens when all functions have returned.
+//   - At 85% of the reserve, the node stops waiting for its vote to move. "Changes of voters" in
+//     docs/reference/nodes.md says what happens then, and how long it waits without a deadline.
 package leaveplan
 
 import (

@@ -2,6 +2,15 @@
 //
 // A backup matters most when the disk is full, slow or failing, so writing one never waits for the disk.
 // A [File] is written to memory, and a goroutine moves its blocks to a temporary file for as long as that works.
+// The file has no name, so a crash leaves nothing behind. The backup stays in memory in these cases:
+//
+//   - The state has at most 8 MiB.
+//   - The node has no data directory, or its file system is in memory or lacks O_TMPFILE.
+//   - The disk is too slow or fails. If it does not return the file, that attempt fails with an error in
+//     the log, and the next hour's backups stay in memory.
+//   - An earlier upload has never returned, and still holds its file.
+//   - Less than twice the state plus 256 MiB would stay free for the log and its snapshots. The free space
+//     is watched for as long as the file exists, and a warning is logged when the file is given up.
 package spool
 
 import (
