@@ -214,6 +214,12 @@ type Config struct {
 	// from Backups. A cluster that has another value keeps it, and the log warns; change it with
 	// [Admin.SetLimit]. Nodes that never vote ignore it. Use twice the size of your data, and see docs/operate/memory.md
 	// for the memory that this needs. Default 0, which sets nothing, as does exactly 1 TiB.
+	//
+	// The limit is normally set within a second, and [Node.Ready] does not wait for it. If voters with different
+	// values start together, one of the values applies. The check and the write are two steps, so they can also
+	// overwrite a SetLimit of that same moment. If the cluster is at version 1, the voter warns and tries again
+	// every 2 s, or every minute if Authorize has refused it. A limit that you have removed by setting it to 1 TiB
+	// stays unset until a node with this setting starts as a voter or first becomes one, or the cluster re-forms.
 	MemoryBytes int64
 
 	// Logger receives what happens. Default slog.Default().

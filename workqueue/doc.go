@@ -23,7 +23,8 @@
 //   - A [Pool] shares workers between queues, by weight and priority.
 //   - [Queue.Reserve] gives one task to a loop of your own.
 //   - [Queue.Cron] submits tasks on a schedule.
-//   - [Queue.Stats], [Queue.List], [Queue.Info], [Queue.Pause], [Queue.Redrive] and [Queue.Purge] are for operators.
+//   - [Queue.HandleBatch] gives a handler many tasks at once, and [Queue.OpenGroup] runs a task after a set of others.
+//   - [Queue.Ends] follows the outcome of every task.
 //
 // A [Queue] is safe for concurrent use, and a [Task] belongs to its handler. Handlers run on the
 // goroutines of their Handle call. Package [queuetype] documents the fields of [Result], [Stats] and
@@ -66,6 +67,18 @@
 // ended its context. An extra worker then takes its place, unless a limit of 1 or a strict pool forbids that; see [Workers].N
 // and [Config].Concurrency.
 //
+// # Managing a queue
+//
+//   - [Queue.Stats] counts tasks, and [Queue.List] finds them with a [Filter], which can search errors and payloads.
+//   - [Queue.Info] gives a task's times, failures and progress, and says why it waits.
+//   - [Queue.RunNow] and [Queue.RunAllNow] start delayed or retrying tasks.
+//   - [Queue.Cancel] and [Queue.CancelAll] stop tasks, including running ones.
+//   - [Queue.Redrive] runs dead tasks again, and [Queue.Purge] deletes tasks.
+//   - [Queue.Pause] stops handing out tasks, until [Queue.Resume].
+//   - [Queue.Crons], [Queue.CronRuns], [Queue.RunCron], [Queue.PauseCron] and [Queue.ResumeCron] manage schedules.
+//   - [Queue.Progress] feeds a progress bar, which package progress draws.
+//   - [Queue.Delete] removes a queue without workers, and node.Admin.Queues lists the durable ones.
+//
 // # Limits
 //
 // A payload has at most 1 MiB, and a result or checkpoint 64 KiB. Submit returns [ErrFull], which names
@@ -75,7 +88,7 @@
 // # Further reading
 //
 // [Queues and schedules] is the guide to this package. [Queues in detail] has the exact rules for lost
-// workers, hung handlers, batches, pools, dead tasks, groups, fairness, work stealing and schedules.
+// workers, hung handlers, pools, dead tasks, groups, fairness, work stealing and schedules.
 //
 // [all limits]: https://github.com/clatter-go/clatter/blob/main/docs/reference/limits.md
 // [Queues and schedules]: https://github.com/clatter-go/clatter/blob/main/docs/guides/queues.md

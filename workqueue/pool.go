@@ -8,11 +8,23 @@ import (
 // Pool limits how many handlers of several durable queues run at once in this process; see [Workers].
 // It needs no closing.
 //
-// A handler frees its worker while it waits with its own context in [Queue.Wait], in
-// [Queue.GroupProgress] or for a saga's run. It then takes the next free worker. It exceeds the limit only
-// if that context has ended or, in a pool of more than one, if it has waited for half of what was left of its
-// Timeout. A hung handler frees its worker too, unless the pool has only one.
-// The pool logs a warning when it exceeds its size, and [NewStrictPool] forbids that.
+// A handler frees its worker while it waits with its own context in [Queue.Wait], in [Queue.GroupProgress] or for
+// a saga's run. It then continues on the next free worker, ahead of every new task. It keeps its worker while it
+// waits for a lock or in [Queue.Progress].
+//
+// A pool exceeds its size in these cases, which [NewStrictPool] forbids:
+//
+//   - The context of a waiting handler has ended.
+//   - A handler has waited for a worker for half of what was left of its Timeout, and the handlers ahead of it do
+//     not advance fast enough. After its later waits, it goes on at once. This never happens in a pool of one.
+//   - A hung handler has freed its worker, which it does unless the pool has only one.
+//
+// Only Workers.N limits the excess, and the pool starts nothing until it is below its size again. It logs "a pool
+// runs more handlers than its size" at most once a minute. That warning counts hung handlers, but not those with a
+// goroutine that still waits, or those that return within 100 ms of an interrupted wait.
+//
+// An idle pool writes no log entries. A pool hands out each task singly, which costs little for tasks of 1 ms, and
+// about a fifth of the rate of empty ones (BenchmarkThreeBusyQueues).
 type Pool struct{ shared executor.SharedPool }
 
 // NewPool returns a pool of n workers. [Queue.Handle] refuses the pool unless n is 1 to 65 536.
@@ -22,7 +34,12 @@ func NewPool(n int) *Pool { return &Pool{executor.SharedPool{Size: n}} }
 // limit, such as memory. A handler still frees its worker while it waits for a task. The costs are:
 //
 //   - A wait returns only when a worker is free, even after its context has ended, so the attempt can time out.
-//   - A hung handler keeps its worker, so n of them block all queues of the pool.
+//     Allow for the pool's longest task in each Timeout, or give slow queues a Workers.N below n. The wait can
+//     also delay a cancellation or the return of Handle. A handler that still waits one Lease after its context
+//     has ended counts as hung.
+//   - A hung handler keeps its worker, so n of them block all queues of the pool. Give a queue whose handlers
+//     may hang a Workers.N below n too, and a low MaxAttempts.
+//   - No timeout ends a deadlock on a sync.Mutex, so release locks before you wait.
 //
 // No pool can limit a goroutine that works while another one of the same handler waits, or one that outlives
 // its handler. Join all waits before the work that the size protects.

@@ -12,5 +12,9 @@
 // No rule can find a group that nothing names and nothing reaches. So [Meet] and [Arbitrate] say which of
 // two groups gives way or pauses when they come into contact, through the network or through the store.
 //
+// Three callers collect the evidence: package founding before a bootstrap, the engine before a re-forming and when
+// two groups meet, and package archive from the claims in the store. Nodes keep their group's origin, generation and
+// age in memory and in the claim, and not in the replicated state.
+//
 // docs/design/forming.md has the promises that follow from these rules.
 package forming

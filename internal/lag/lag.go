@@ -2,6 +2,14 @@
 //
 // A process whose processors are full reads every answer late. Timers that suspect a link, a disk or a
 // peer therefore add an [Allowance] for the delay. Lease deadlines never do, because safety depends on them.
+// The delay counts up to [Max], and each timeout grows by a multiple of it:
+//
+//	an election, or the detection of a silent link to the leader        4 delays
+//	a request to a peer, a handshake, or the detection of a hung disk   6 delays
+//	gossip's report of a failed node                                    10 delays at LAN pace, more above 16 members
+//
+// A leader or a candidate also allows for the delays that the other voters report. A false or outdated report can
+// therefore extend an election timeout by 8 s at most, and one change of leader can include three such timeouts.
 package lag
 
 import (

@@ -23,7 +23,13 @@ var errUnrepaired = errors.New("after an earlier disk error, writes to the file 
 // everything that is later written through such a page, if its block had never been written before. So
 // Repair reads the file past the cache, rewrites the pages that differ, and drops the cached ones.
 //
-// If Repair is interrupted, the file is no worse than a reboot would have left it.
+// If Repair is interrupted, the file is no worse than a reboot would have left it. It has these limits:
+//
+//   - Reading past the cache needs Linux 6.1 and a file system with direct I/O. Elsewhere Repair drops the
+//     pages first, so a crash before it has rewritten them has the effect of a reboot.
+//   - The kernel does not drop pages that another program has mapped into memory. Repair then fails, but
+//     only if it can see that they differ from the disk.
+//   - Outside Linux, the start of a node only writes the last frame of its log again.
 func Repair(f File, want []byte) (repaired bool, err error) {
 	if err := f.Sync(); err != nil {
 		return false, err

@@ -4,6 +4,13 @@ import "time"
 
 // Rate bounds how often the tasks of a queue are claimed, further attempts included, in the whole cluster: in any time t
 // at most Burst + Starts*t/Per. A handler starts when its claim arrives, so a slow disk or link can bring two starts closer.
+//
+// A claim's start is given back if the node reports that no handler got the task: it was handed back, moved to another
+// node, cancelled while it waited, or undecodable. An attempt that snoozes or is interrupted has used its start, and so
+// has a reservation. The claims of a lost worker stay counted, because they may have started.
+//
+// A change of the rate releases no burst. The starts that were unused under the old rate carry over, up to the new
+// Burst, and further ones accrue at the new rate.
 type Rate struct {
 	Starts int           // 0 sets no limit, and workqueue.Unlimited lifts one
 	Per    time.Duration // default 1 s

@@ -24,8 +24,18 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 // and the next owner waits for the request. Use the Group on which Run is called. Other nodes forward
 // the request to the owner's Config.Addr, where the same route must be served. key must not consume the body.
 //
-// Middleware around the Handler runs on both nodes, and the owner's response headers replace those of the
-// first node. limit.Handler and once.Handler act once. Put other middleware that must act once around next.
+// Bodies stream in both directions, with their trailers, so WebSockets, server-sent events and gRPC work. For gRPC
+// without TLS, enable unencrypted HTTP/2 in http.Server.Protocols on every node, and in a Config.Transport of your own.
+//
+// Middleware around the Handler runs on both nodes, so put middleware that must act once around next. The owner's
+// response headers replace those of the first node. Cookies, and lines of Vary, Link, Via and Server-Timing, that
+// only the first node has set are kept. Give a middleware's ResponseWriter an Unwrap method, or each read and write
+// of the handler takes a goroutine and a copy.
+//
+// limit.Handler and once.Handler act once even around the Handler. The owner asks the first node about them, so that
+// a client cannot skip them by setting a header, and each therefore adds a round trip. If the first node does not
+// answer within 5 s, the request takes a second token or gets 409. limit.Handler passes on a copy of the request, so
+// middleware outside it sees no path values or Form.
 //
 // A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner,
 // or up to 35 s while earlier requests are finishing.

@@ -15,6 +15,11 @@
 //     its previous long probation.
 //  4. The count is reset only well after a long probation.
 //
+// Long probations run one after another on each node, so four restarts an hour apart cost two hours for each task
+// that does not end sooner. The likeliest culprit is tried first only within its queue, priority and fair key, so it
+// is found later if there are several of those. A culprit with the lowest priority can hold the others up for almost
+// two hours. After a partition, tasks that had passed their probation wait behind the remaining ones.
+//
 // No rule suits every case, because restarts give the same evidence as tasks that crash together, and a bad
 // deploy the same as many crashing tasks. Measure any change with package crashtest. The state machine uses
 // this package, so a change also needs a new cluster version.

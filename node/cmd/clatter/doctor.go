@@ -24,7 +24,20 @@ func doctorCommand(a *app) *cobra.Command {
 quorum and changes nothing. The commands that it advises repeat its address and the
 connection flags that you typed, except for --secret.
 
-The exit code is 9 if there is an error or a warning. Notes do not count.`,
+It checks the following, and under a policy it needs the permission monitor:
+
+- The quorum and the redundancy.
+- Each node's disk, clock and settings.
+- Limits that are over 80% used, and waits and attempts of over 5 minutes.
+- A state that can outgrow a replica (memory_at_risk), a MemoryBytes that differs from the
+  cluster's limit (memory_setting), and a full cluster that does not drain (memory_stuck).
+- Schedules whose last finished run is dead, or whose later runs are failing. This is a note
+  (schedule_failed), which names the ten with the latest ticks. A cancelled run does not count.
+- Each feature that is in use. It cannot see a service that has no instances.
+
+With -o json, each finding has a "severity", a stable "check" name, a "problem" and an "action".
+The exit code is 9 if there is an error or a warning. A note describes something that may be
+intended, and does not count.`,
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {

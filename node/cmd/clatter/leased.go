@@ -71,6 +71,11 @@ SIGTERM, and SIGKILL after --grace, before anybody else can be granted it. That
 also happens if clatter is killed. Children that outlive the command are stopped.
 The time given to "locks revoke --grace" is added to --grace.
 
+SIGINT, SIGTERM and SIGQUIT are passed to the command and its children, and SIGHUP,
+SIGUSR1 and SIGUSR2 to the command alone. Each process gets a signal once, even if it
+was sent to the whole job. That takes 100 ms and needs /bin/sh; without one, set
+KillMode=mixed under systemd.
+
 The exit status is the command's, or 5 if the wait ended, 8 if the lease was lost,
 126 if the command cannot be run and 127 if it does not exist.`
 

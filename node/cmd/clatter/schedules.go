@@ -77,6 +77,12 @@ func (a *app) printSchedules(value any, all []inspect.Schedule, before ...*table
 func schedulesListCommand(a *app, name string) *cobra.Command {
 	return &cobra.Command{
 		Use: name + " [QUEUE]", Short: "List the schedules of one queue or of all",
+		Long: `List the schedules of one queue or of all.
+
+LAST OUTCOME, which "queues show" has too, is the state of the newest run that has finished
+("last_run" in JSON), or the number of later runs that are failing ("failing_runs"). That
+column appears only on a terminal, so that STATE is the last field for scripts. A note on
+standard error names each schedule with failing runs or a dead last run.`,
 		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 			all, err := in.Schedules(ctx, optionalArg(args))

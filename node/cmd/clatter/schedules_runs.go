@@ -17,7 +17,12 @@ func schedulesRunsCommand(a *app) *cobra.Command {
 
 The state is that of the run's task, even if the task is no longer kept. "skipped" stands
 for consecutive ticks that made no task, and shows the last of them. "restored" marks the
-restore of a backup. Ticks that no node submitted, as during a pause, have no row.`,
+restore of a backup. Ticks that no node submitted, as during a pause, have no row.
+A run in its backoff has the state "retry". The table has a task's error while it is kept.
+
+With -o json, each run has a "tick", a "state", and if they apply a "task", the number of
+"skipped" ticks, and "failing". A run is failing if its task is unfinished after a failed
+attempt, or waits behind such a task for its order key.`,
 		Example: "  clatter schedules runs mail digest",
 		Args:    argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, scheduleNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {

@@ -50,6 +50,14 @@ func tasksListCommand(a *app) *cobra.Command {
 	var search inspect.Search
 	cmd := &cobra.Command{
 		Use: "list QUEUE", Aliases: []string{"ls"}, Short: "List the tasks of a queue, the oldest first or with --newest",
+		Long: `List the tasks of a queue, the oldest first or with --newest.
+
+Without --state it searches all states. However, --key then leaves out the done, discarded
+and cancelled tasks that have freed the key, so that a script can ask whether one is pending.
+Without -o json, a note on standard error says that there are some. --state all lists them.
+
+With a text or --state all, the column KEY also has the unique key that a task has freed.
+"tasks show" always has it ("freed_unique_key" in JSON).`,
 		Example: `  clatter tasks list mail --state dead,retry
   clatter tasks list mail --key customer-7 --state all
   clatter tasks list mail --payload 4711

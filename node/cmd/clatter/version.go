@@ -44,8 +44,10 @@ func versionCommand(a *app) *cobra.Command {
 version and, for each member, its version of the library and its build level,
 which is the highest cluster version it supports.
 
-The library version is missing for a member that is below build level 5, does not
-answer, or requires a permission that you lack.`,
+The library version ("library_versions" in JSON) is missing for a member that is below
+build level 5 or does not answer, and under a policy if you lack the permission monitor.
+A commit without a tag has a Go pseudo-version, and a module that is replaced by a
+directory shows (devel).`,
 		GroupID: groupOperate,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			info := versionInfo{Version: programVersion(), Go: runtime.Version(), BuildLevel: version.Newest}

@@ -1,5 +1,11 @@
 // Package soak checks the histories of the soak test, in which real processes use every feature under
-// random faults. See docs/design/testing.md.
+// random faults. Power loss, delay, clock steps and real databases are not covered.
+//
+//	go -C internal/test/external test ./soak -run TestSoak -soak.duration 30m -timeout 60m
+//
+// It needs Linux, root, ip, nft and nsenter, and its network namespaces have no link to the host. A failure prints
+// its seed and a directory, in which n3.2.jsonl and n3.2.log are the history and log of the second start of n3.
+// -soak.seed N repeats the faults, though not their timing, and -soak.recheck DIR checks the histories again.
 //
 // Five processes form a cluster, and a sixth is a second site. The faults are kills, wiped disks, pauses,
 // partitions and packet loss. At the end, the state must survive a restart of all nodes, a restore and Recover.

@@ -7,5 +7,5 @@
 // To fix such a failure, add the commands that store the field to the file of their subject. Package
 // nodetest serves the state on real nodes.
 //
-// The directory testdata has the state as each release wrote it; see docs/design/testing.md.
+// The directory testdata has the state as each release from build level 3 on wrote it.
 package aged
