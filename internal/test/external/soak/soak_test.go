@@ -28,7 +28,7 @@ func TestSoak(t *testing.T) {
 	asked := false
 	flag.Visit(func(f *flag.Flag) { asked = asked || strings.HasPrefix(f.Name, "soak.") })
 	if !asked {
-		t.Skip("set -soak.duration to run it; see docs/design/testing.md")
+		t.Skip("set -soak.duration to run it; see doc.go")
 	}
 	var h soak.History
 	if *recheck != "" {
