@@ -88,7 +88,7 @@
 // # Further reading
 //
 // [Queues and schedules] is the guide to this package. [Queues in detail] has the exact rules for lost
-// workers, hung handlers, pools, dead tasks, groups, fairness, work stealing and schedules.
+// workers, hung handlers, pools, dead tasks, groups, work stealing and schedules.
 //
 // [all limits]: https://github.com/clatter-go/clatter/blob/main/docs/reference/limits.md
 // [Queues and schedules]: https://github.com/clatter-go/clatter/blob/main/docs/guides/queues.md

@@ -38,7 +38,7 @@ func ExampleQueue_Submit() {
 	fmt.Println(info.State, err)
 
 	// If the context ends during a call, the task may have been stored all the same. With a OnceKey,
-	// the call can be repeated, and returns the ID of the first task instead of adding a second.
+	// the call can be repeated for up to an hour, and returns the ID of the first task instead of adding a second.
 	welcome, key := email{"ada@example.com", "Welcome"}, workqueue.OnceKey("welcome/ada")
 	first, err := emails.Submit(ctx, welcome, key)
 	if err != nil {

@@ -23,11 +23,11 @@ func ExampleMutex_Do() {
 	}
 	defer n.Leave(ctx)
 
-	// This context is cancelled before anyone else can get the lock, so pass it to all the work.
+	// The function's context is cancelled before anyone else can get the lock, so pass it to all real work.
 	// The token rises with every holder, which lets a database refuse a holder that was paused.
-	send := func(ctx context.Context, h *lock.Hold) error {
+	send := func(_ context.Context, h *lock.Hold) error {
 		fmt.Println("sending the invoice with token", h.Token())
-		return ctx.Err()
+		return nil
 	}
 
 	// The callers take turns, whether they are on one node or on several.
@@ -36,9 +36,9 @@ func ExampleMutex_Do() {
 		callers.Go(func() {
 			err := n.Mutex("invoice/42").Do(ctx, send)
 			if errors.Is(err, lock.ErrLost) {
-				fmt.Println("the work may have overlapped with the next holder's")
-			} else if err != nil {
-				fmt.Println("not sent:", err)
+				fmt.Println("done, but the work may have overlapped with the next holder's")
+			} else if err != nil { // this includes the function's own error, even if the lock was lost
+				fmt.Println("failed or interrupted:", err)
 			}
 		})
 	}
@@ -66,6 +66,7 @@ func ExampleMutex_Lock() {
 		fmt.Println("not locked:", err) // there is nothing to unlock
 		return
 	}
+	defer h.Unlock(ctx) // for an early return; Unlock may be repeated
 
 	// The hold's context is cancelled when the lock is lost or unlocked.
 	work := h.Context()
@@ -89,18 +90,25 @@ func ExampleMutex_TryLock() {
 	}
 	defer n.Leave(ctx)
 
-	h, err := n.Mutex("invoice/42").TryLock(ctx, lock.WithOwner("nightly billing"))
+	// Another job is working on the invoice. It would exclude this one from any node, including the same.
+	other, err := n.Mutex("invoice/42").Lock(ctx, lock.WithOwner("nightly billing"))
 	if err != nil {
 		fmt.Println("not locked:", err)
 		return
 	}
-	defer h.Unlock(ctx)
+	defer other.Unlock(ctx)
 
-	// A second call is refused, even on the same node. The error says who holds the lock.
-	_, err = n.Mutex("invoice/42").TryLock(ctx)
+	h, err := n.Mutex("invoice/42").TryLock(ctx)
 	if held, ok := errors.AsType[*lock.LockedError](err); ok {
 		fmt.Printf("skipping: held by %s on %s\n", held.Holder.Label, held.Holder.Node)
+		return
 	}
+	if err != nil { // for example, there is no quorum
+		fmt.Println("not locked:", err)
+		return
+	}
+	defer h.Unlock(ctx)
+	fmt.Println("sending the invoice with token", h.Token()) // do the work under h.Context()
 	// Output:
 	// skipping: held by nightly billing on alice
 }

@@ -20,8 +20,8 @@ func statusCommand(a *app) *cobra.Command {
 		Long: `Show the leader, the quorum and what the cluster holds.
 
 The health is "degraded" when a voter is down or does not follow the leader, or there are
-exactly two. It also is while a voter or standby is back without its log. Such nodes are
-listed under "Restarted empty" ("superseded" in JSON).
+exactly two. It is also degraded while a voter or standby is back without its log. Such nodes
+are listed under "Restarted empty" ("superseded" in JSON).
 
 Without a quorum it shows what the nodes know, and exits with code 3. To wait for
 a cluster that is starting, give --timeout.`,

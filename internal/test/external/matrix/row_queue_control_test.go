@@ -125,7 +125,7 @@ func useRate(name string) program {
 		work(p, q, 2, func(ctx context.Context, t *workqueue.Task[string]) error {
 			now := time.Now().UnixNano()
 			gap := time.Duration(now - last.Swap(now)).Abs()
-			// Rate spaces claims, so a late start is closer to the next one: see docs/reference/queues.md. With a
+			// Rate spaces claims, so a late start is closer to the next one: see queuetype.Rate. With a
 			// Concurrency of 1, a series of starts can gain at most one period that way.
 			gained := max(0, time.Duration(shortfall.Load())+per-gap)
 			shortfall.Store(int64(gained))

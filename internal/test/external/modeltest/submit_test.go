@@ -14,7 +14,7 @@ func submitOne(c *call) error { return c.submit(c.drawTask(c.queue, false)) }
 func openGroup(c *call) error { return c.submit(c.drawTask(c.queue, true)) }
 
 // submitSeveral submits members of different groups singly if they could wait for each other's group, because
-// the check for cycles misses those of one call; see "Cycles in groups" in docs/reference/queues.md.
+// the check for cycles misses those of one call; see workqueue.InGroup.
 func submitSeveral(c *call) error {
 	tasks := []*task{c.drawTask(c.queue, false), c.drawTask(c.queue, false), c.drawTask(c.queue, false)}
 	groups := map[*task]bool{}

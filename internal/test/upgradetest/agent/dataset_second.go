@@ -94,7 +94,7 @@ func useTenants(d *dataset) {
 		order = append(order, t.Payload)
 		check(t.Ack(d.ctx))
 	}
-	// Each change of leader can lose an assignment, and with it a turn; see "Fairness" in docs/reference/queues.md.
+	// Each change of leader can lose an assignment, and with it a turn; see workqueue.FairKey.
 	elections := int(must(d.Status(d.ctx)).Term - term)
 	expect(slices.Index(order, "small") <= 1+elections, "the small tenant lost its turn: %v", order)
 	check(q.RunNow(d.ctx, noted[wq.TaskID](d, "failed once")))
