@@ -204,7 +204,6 @@ func kvPutCommand(a *app) *cobra.Command {
 	flags.BoolVar(&msgpack, "msgpack", false, "read the value as JSON and store it as msgpack, for kv.Map")
 	flags.BoolVar(&keepTTL, "keep-ttl", false, "if the key exists, keep its TTL and its session; --ttl then applies only to a new key")
 	flags.BoolVar(&keepValue, "keep-value", false, "keep the value of an existing key, and only give it the new --ttl")
-	markSelectors(cmd, "if-absent", "if-rev")
 
 	cmd.MarkFlagsMutuallyExclusive("if-absent", "if-rev")
 	for _, name := range []string{"keep-ttl", "file", "msgpack", "if-absent"} {
@@ -269,7 +268,6 @@ func kvDeleteCommand(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&prefix, "prefix", false, "delete all keys that begin with KEY, after asking")
 	cmd.Flags().Uint64Var(&ifRev, "if-rev", 0, "exit with 5 unless the key has this `revision`")
 	cmd.MarkFlagsMutuallyExclusive("prefix", "if-rev")
-	markSelectors(cmd, "prefix", "if-rev")
 	return cmd
 }
 

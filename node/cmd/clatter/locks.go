@@ -317,7 +317,6 @@ stays taken for holders that are gone, after a restore or for a lock delay.`,
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&semaphore, "semaphore", false, "the semaphore, if a lock has the same name")
-	markSelectors(cmd, "semaphore")
 	flags.DurationVar(&grace, "grace", 0, "request the release, and end the holders' contexts only after this time")
 	flags.StringVar(&reason, "reason", operatorReason, "`text` that the holders are told")
 	flags.BoolVar(&unsafe, "unsafe", false, "free a lock at once, or end the lock delay of any name; only a fence then keeps the old holder out")

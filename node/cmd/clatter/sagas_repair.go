@@ -34,7 +34,6 @@ func sagasRedriveCommand(a *app) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "redrive every stuck run of the saga; after a timeout, repeat it for the rest")
-	markSelectors(cmd, "all")
 	return cmd
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 )
 
-// markSelectors names the flags that choose what a command changes. Each then refuses a second, different value,
-// which would replace the first, so that the command would change what the user has ruled out.
+// markSelectors names the filters of a command that changes tasks. Each then refuses a second, different value, which
+// would replace the first, although the user may mean that both must match. Other flags let the last value win.
 func markSelectors(cmd *cobra.Command, names ...string) {
 	for _, name := range names {
 		f := cmd.Flags().Lookup(name)

@@ -6,12 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-func TestOnlyAChangeRefusesTwoValuesOfASelector(t *testing.T) {
+func TestOnlyAChangeRefusesTwoValuesOfAFilter(t *testing.T) {
 	parse := func(line string) error {
 		a := &app{stdout: io.Discard, stderr: io.Discard}
 		cmd, args, err := a.rootCommand().Find(strings.Fields(line))
@@ -22,13 +23,9 @@ func TestOnlyAChangeRefusesTwoValuesOfASelector(t *testing.T) {
 		return nil
 	}
 
-	refused := []string{
-		"tasks cancel --all --all=false", "tasks redrive --expired=false --expired", "sagas redrive --all=false --all",
-		"kv put --if-rev=1 --if-rev=2", "kv put --if-absent --if-absent=false", "kv delete --if-rev=1 --if-rev=2",
-		"kv delete --prefix=false --prefix", "locks revoke --semaphore --semaphore=false",
-	}
+	var refused []string
 	for _, verb := range []string{"run-now", "cancel", "redrive", "purge"} {
-		for _, flag := range []string{"error", "payload", "key", "order-key", "group", "limit"} {
+		for _, flag := range []string{"error", "payload", "key", "order-key", "group"} {
 			refused = append(refused, "tasks "+verb+" --"+flag+"=1 --"+flag+"=2")
 		}
 		refused = append(refused, "tasks "+verb+" --older-than=7d --older-than=1h")
@@ -38,11 +35,16 @@ func TestOnlyAChangeRefusesTwoValuesOfASelector(t *testing.T) {
 	}
 
 	for _, line := range []string{
-		"tasks purge --error=a --error=a", "tasks purge --older-than=1d --older-than=24h", "tasks purge --limit=010 --limit=10",
+		"tasks purge --error=a --error=a", "tasks purge --older-than=1d --older-than=24h",
 		"tasks purge --state=dead --state=done", "tasks cancel --reason=a --reason=b --timeout=1s --timeout=2s",
 		"tasks list --error=a --error=b", "tasks errors --key=a --key=b",
+
+		// These are no conditions that could add up, so a second value overrides a script's default.
+		"tasks purge --limit=1000 --limit=5", "tasks cancel --all --all=false", "tasks redrive --expired=false --expired",
+		"sagas redrive --all=false --all", "kv put --if-rev=1 --if-rev=2", "kv put --if-absent --if-absent=false",
+		"kv delete --if-rev=1 --if-rev=2", "kv delete --prefix=false --prefix", "locks revoke --semaphore --semaphore=false",
 	} {
-		require.NoError(t, parse(line), line)
+		assert.NoError(t, parse(line), line)
 	}
 }
 

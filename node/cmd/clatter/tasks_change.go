@@ -132,7 +132,7 @@ func (s *taskSelection) add(cmd *cobra.Command) {
 	flags.DurationVar(&s.Older, "older-than", 0, "only tasks submitted at least this long ago")
 	flags.IntVar(&s.Limit, "limit", 0, "only this `number` of tasks, the oldest first")
 	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
-	markSelectors(cmd, "order-key", "key", "group", "older-than", "limit", "error", "payload")
+	markSelectors(cmd, "order-key", "key", "group", "older-than", "error", "payload")
 }
 
 func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
@@ -146,7 +146,6 @@ func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
 func (s *taskSelection) addUnfinished(cmd *cobra.Command, defaultStates string) {
 	s.add(cmd)
 	cmd.Flags().BoolVar(&s.all, "all", false, "every such task of the queue")
-	markSelectors(cmd, "all")
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default "+defaultStates+")")
 	completeWith(cmd, "state", inspect.States...)
 }
@@ -340,7 +339,6 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 	}))
 	s.add(cmd)
 	cmd.Flags().BoolVar(&expired, "expired", false, "the tasks that missed their deadline, instead of those that failed")
-	markSelectors(cmd, "expired")
 	return cmd
 }
 
