@@ -13,7 +13,7 @@ func TestPythonKeepsItsDefaultTLSContextUntilTheAuthoritiesChange(t *testing.T) 
 	certify(t, dir+"other", "IP:127.0.0.1")
 	a := startAgent(t, "--api-tls-cert", dir+"server.pem", "--api-tls-key", dir+"server.key")
 
-	_, next := launch(t, languages[0].program(t, `import clatter, os, shutil, ssl, sys, time
+	_, next := launch(t, languages[0].program(t, `import clatter, os, pickle, shutil, ssl, sys, time
 os.chdir(sys.argv[2])
 now, loads, load = 0, [], ssl.SSLContext.load_default_certs
 time.monotonic = lambda: now
@@ -33,6 +33,7 @@ os.environ["SSL_CERT_FILE"] = "ca.pem"
 client = clatter.Client(sys.argv[1])
 call("first", client)
 call("second", client)
+call("pickled", pickle.loads(pickle.dumps(client)))  # as for a pool of processes
 now += 60
 call("later", client)
 shutil.copy("other.pem", "ca.pem")
@@ -47,8 +48,8 @@ ssl._create_default_https_context = lambda: ssl.create_default_context(cafile="s
 call("own default", client)`, nil, "https://"+a.API, dir))
 
 	for _, want := range []string{
-		"first trusted 1", "second trusted 0", "later trusted 1", "file rewritten refused 1", "variable set trusted 1",
-		"own context refused 0", "variable set refused 1", "own context trusted 0", "own default trusted 0",
+		"first trusted 1", "second trusted 0", "pickled trusted 0", "later trusted 1", "file rewritten refused 1",
+		"variable set trusted 1", "own context refused 0", "variable set refused 1", "own context trusted 0", "own default trusted 0",
 	} {
 		require.Equal(t, want, next())
 	}
