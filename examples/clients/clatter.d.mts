@@ -176,7 +176,7 @@ declare class Session {
     finish(task: Task, end: Message): Promise<void>;
     /**
      * Whether a handler has outlived its attempt, and also its timeout or the grace after a cancellation.
-     * A program that handles a signal itself closes the client, so that shortens the grace to the length of a drain.
+     * A program that handles SIGTERM itself closes the client, so those two shorten the grace to the length of a drain.
      * @param {Task} task @param {number} cancelGraceMs
      */
     hasGivenUp(task: Task, cancelGraceMs: number): boolean;

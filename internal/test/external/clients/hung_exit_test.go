@@ -41,7 +41,7 @@ const clock = performance.now.bind(performance);
 let ahead = 0;
 performance.now = () => clock() + 1000 * ahead;
 const worker = new Client([process.argv[2]], { token: process.argv[3] });
-if (process.argv[5]) process.on('SIGINT', () => worker.close());
+if (process.argv[5]) process.on(process.argv[5], () => worker.close());
 await worker.work('q', async (task) => {
   console.log('began');
   while (!task.stopping && !task.closing) await sleep(50);
@@ -149,12 +149,24 @@ func TestSIGINTEndsAWorkerWhoseCancelledHandlerHangs(t *testing.T) {
 	})
 }
 
-func TestANodeProgramThatClosesItsClientOnASignalOutlastsACancelledHandler(t *testing.T) {
+func TestANodeProgramThatClosesItsClientOnSIGTERMOutlastsACancelledHandler(t *testing.T) {
 	t.Parallel()
 	task := stuckTask{reason: "lost", message: "task cancelled", ttl: 10 * time.Second}
-	p, awaitDrain := task.start(t, languages[1], "close on SIGINT")
+	p, awaitDrain := task.start(t, languages[1], "SIGTERM")
+
+	require.NoError(t, p.Signal(syscall.SIGTERM))
+	awaitDrain()
+	require.NoError(t, p.Wait())
+}
+
+func TestANodeProgramThatClosesItsClientWithoutSIGTERMWaitsForACancelledHandler(t *testing.T) {
+	t.Parallel()
+	task := stuckTask{reason: "lost", message: "task cancelled", ttl: 10 * time.Second}
+	p, awaitDrain := task.start(t, languages[1], "SIGINT")
 
 	require.NoError(t, p.Signal(syscall.SIGINT))
 	awaitDrain()
-	require.NoError(t, p.Wait())
+	line, err := p.Line()
+	require.NoError(t, err)
+	require.Equal(t, "kept", line)
 }
