@@ -29,6 +29,10 @@ func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 	if wrong := l.check(); wrong != nil {
 		return l.failed("wait for", key, wrong)
 	}
+	if ctx.Err() != nil { // leased tokens would be granted all the same, and keep the caller's loop running
+		return l.limited(key, context.Cause(ctx))
+	}
+
 	at := bucket{l.name, key}
 	line := l.leases.join(at)
 	defer l.leases.leave(at, line)
