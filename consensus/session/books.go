@@ -27,9 +27,10 @@ type books struct {
 	untold  []uint64            // those that no command has named; some may be below floor by now
 	unknown []uint64            // outcomes that may still be asked for, oldest first
 
-	crowded  bool   // the cluster's window was full since floor last caught up
-	total    uint64 // bytes of all received answers
-	lastLoss uint64 // seq when unknown outcomes were last given up to make room
+	crowded bool   // the cluster's window was full since floor last caught up
+	total   uint64 // bytes of all received answers
+
+	checkedSeq, checkedTotal uint64 // seq and total when unknown outcomes last seemed to fill the window
 
 	received  uint64 // at least the bytes of received answers that the cluster still stores
 	atRenewal uint64 // seq at the last renewal
@@ -132,13 +133,27 @@ func (b *books) makeRoom(g *signature, refusal *command.Result) {
 		return
 	}
 
-	// Their sizes are not known, but they are what the received answers do not explain. The oldest half
-	// goes, and only a command that has told the cluster so can show that this was not enough.
+	// Their sizes are not known, but they are what the received answers do not explain. Those may still be on
+	// their way, so the oldest half goes only if the commands of the last check have brought few bytes too.
 	unexplained := g.complete && b.total-g.total < refusal.N/2
-	if unexplained && g.seq > b.lastLoss {
-		b.keep(len(b.unknown) / 2)
-		b.lastLoss = b.seq
+	if !unexplained || len(b.unknown) == 0 || g.seq <= b.checkedSeq || b.awaitsAnswerBefore(g.seq) {
+		return
 	}
+	if b.checkedSeq != 0 && b.total-b.checkedTotal < refusal.N/2 {
+		b.keep(len(b.unknown) / 2)
+	}
+	b.checkedSeq, b.checkedTotal = b.seq, b.total
+}
+
+// awaitsAnswerBefore reports whether an earlier command is still in flight. Its answer may be what fills the
+// window, because a short refusal can overtake it.
+func (b *books) awaitsAnswerBefore(seq uint64) bool {
+	for seq--; seq >= b.floor; seq-- {
+		if !b.isSettled(seq) && !slices.Contains(b.unknown, seq) {
+			return true
+		}
+	}
+	return false
 }
 
 // settle marks a command as answered or given up: a late copy of it will be refused.

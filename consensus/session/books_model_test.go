@@ -251,6 +251,8 @@ func TestUnknownOutcomesAreGivenUpOnlyAsFarAsTheyStopOtherCalls(t *testing.T) {
 
 	add := &command.Add{Name: "n", Delta: 1}
 	require.Equal(t, command.WindowFull, m.now(command.OpAdd, add).Code)
+	require.Len(t, m.books.unknown, 7, "one refusal may be due to answers that are still on their way")
+	require.Equal(t, command.WindowFull, m.now(command.OpAdd, add).Code)
 	require.Equal(t, command.OK, m.now(command.OpAdd, add).Code)
 	require.Equal(t, *m.all[6].applied, m.deliver(m.all[6]), "the newest can still be asked for")
 }
