@@ -3,6 +3,7 @@ package matrix
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -43,7 +44,16 @@ func useRetries(name string) program {
 			} else if noEffect(err) {
 				c.eventually("no-effect", isAbsent(key))
 			}
+			if metFullWindow(err) {
+				return nil
+			}
 			return except(err, consensus.ErrNoQuorum)
 		}, nil
 	}
+}
+
+// metFullWindow reports a refusal at a limit on the answers of one session. A caller that still waits has its
+// command repeated there, but Retry returns what became of the abandoned one.
+func metFullWindow(err error) bool {
+	return errors.Is(err, consensus.ErrOverloaded) && strings.Contains(err.Error(), `limit "session_answer`)
 }
