@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -127,13 +128,21 @@ func useUndecodable(d *dataset) {
 }
 
 // addWithRandomID makes a call as the clients for other languages do. Its answer is stored apart from the once keys.
-func addWithRandomID(d *dataset) {
+func addWithRandomID(d *dataset) { addOnce(d, "random ID", "3f2b8c1e-7a4d-4e96-b0c5-9d1e6f2a8b47", nil) }
+
+// addOnce adds to a counter through the API, and checks that only the first call with this request ID has counted.
+func addOnce(d *dataset, counter, requestID string, header http.Header) {
 	server := httptest.NewServer(must(api.New(d.Node, api.Config{})))
 	defer server.Close()
-	body := fmt.Sprintf(`{"name": %q, "delta": 3, "requestId": "3f2b8c1e-7a4d-4e96-b0c5-9d1e6f2a8b47"}`, d.name("random ID"))
-	res := must(http.Post(server.URL+"/clatter.v1.Clatter/AddCounter", "application/json", strings.NewReader(body)))
+
+	body := fmt.Sprintf(`{"name": %q, "delta": 3, "requestId": %q}`, d.name(counter), requestID)
+	req := must(http.NewRequestWithContext(d.ctx, http.MethodPost, server.URL+"/clatter.v1.Clatter/AddCounter", strings.NewReader(body)))
+	maps.Copy(req.Header, header)
+	req.Header.Set("Content-Type", "application/json")
+	res := must(server.Client().Do(req))
 	answer := must(io.ReadAll(res.Body))
 	check(res.Body.Close())
+
 	expect(res.StatusCode == http.StatusOK, "AddCounter: %s: %s", res.Status, answer)
-	expectEqual("counter", must(d.Counter(d.name("random ID")).Get(d.ctx)), 3)
+	expectEqual("counter", must(d.Counter(d.name(counter)).Get(d.ctx)), 3)
 }
