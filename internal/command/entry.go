@@ -447,7 +447,8 @@ const (
 	AutomaticSuffix = "/clatter.auto"
 
 	// UnmarkedSuffix marks a random ID whose client has not said who chose it, from the same version on. It
-	// stands for RequestSuffix, unless a full cluster would refuse the call then, and for AutomaticSuffix in that case.
+	// stands for RequestSuffix. If a full cluster would refuse the call then, its result takes the room of the
+	// automatic IDs instead, and is kept just as long.
 	UnmarkedSuffix = "/clatter.unmarked"
 )
 

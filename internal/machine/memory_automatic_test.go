@@ -85,17 +85,39 @@ func TestAnUnmarkedIDThatVersion7AdmitsKeepsItsHour(t *testing.T) {
 	}
 }
 
-func TestARareAutomaticIDKeepsItsHourInAFullCluster(t *testing.T) {
-	c := newReserveBulk(t, version.AutomaticRequestIDs)
-	c.visit(ordinary, -1, "")
-	c.fillWithEmptyTasks(forWork, command.TaskSpec{})
+func TestAFullClusterKeepsAnUnmarkedIDAsLongAsVersion7WithRoom(t *testing.T) {
+	// remembered reports whether the first of some calls, one every two seconds, is still recognized after the last.
+	remembered := func(c *bulk, first, others string, calls int) bool {
+		require.Equal(t, command.OK, c.visit(ordinary, 0, first).Code)
+		for id := range calls {
+			c.clock += 2 * second
+			require.Equal(t, command.OK, c.visit(ordinary, 1+id, others).Code)
+		}
+		require.Equal(t, command.OK, c.restoreFrom(t, c).Code)
+		c.visit(ordinary, 1+calls, others)
 
-	for id := range 59 {
-		c.clock += 60 * second
-		c.visit(ordinary, id, command.UnmarkedSuffix)
+		visits := c.visits()
+		require.Equal(t, command.OK, c.visit(ordinary, 0, first).Code)
+		return c.visits() == visits
 	}
-	c.visit(ordinary, 0, command.UnmarkedSuffix)
-	require.Equal(t, 1+59, c.visits())
+
+	for _, calls := range []int{100, 500, 1000, 1500} {
+		want := remembered(newReserveBulk(t, version.Seventh), command.RequestSuffix, command.RequestSuffix, calls)
+		require.Equal(t, calls <= 1000, want, calls)
+
+		for _, others := range automaticSuffixes {
+			c := newReserveBulk(t, version.AutomaticRequestIDs)
+			c.visit(ordinary, -1, "")
+			c.fillWithEmptyTasks(forOperator, command.TaskSpec{})
+			for id := -2; c.visit(ordinary, id, command.RequestSuffix).Code == command.OK; id-- {
+				require.Greater(t, id, -1000, "the small room for once keys has an end")
+			}
+
+			require.Equal(t, want, remembered(c, command.UnmarkedSuffix, others, calls), "%d calls with %s", calls, others)
+			require.LessOrEqual(t, c.m.memory(), uint64(testMemory))
+			require.NoError(t, c.m.Check())
+		}
+	}
 }
 
 // flood sends automatic IDs at one instant until they are refused.

@@ -23,8 +23,8 @@ type Results struct {
 	limit *command.Bounds
 	views table.SliceBarrier // of line
 
-	elastic bool // results within MinAge are limited only by their bytes
-	brief   bool // results past MinAge are kept only within 1/briefShare of the bytes
+	elastic   bool // results within MinAge are limited only by their bytes
+	automatic bool // the results take no memory from the shares, and may be brief
 
 	subjects map[string]*subject // that have results and are not deleted
 	voids    uint64              // deletions of subjects; not part of the state
@@ -37,8 +37,8 @@ const (
 	MinAge   = uint64(60e9) // before which no result is dropped
 )
 
-// briefShare keeps automatic results small, because their clients stop repeating a call after 30 s. They are
-// not simply dropped at MinAge, because an ID without a mark may be a program's own.
+// Past MinAge, a brief result is kept only while its table is within 1/briefShare of its bytes. That keeps the
+// table small, and is enough because the clients stop repeating a call after 30 s.
 const briefShare = 8
 
 func newResults() Results {
@@ -65,6 +65,7 @@ type onceResult struct {
 	clock  uint64 // when it was made
 	real   uint64 // the same in real time
 	result command.Result
+	brief  bool // its client has said that only its own retries repeat the call
 
 	subject *subject // nil if no deletion voids it
 }
@@ -80,8 +81,8 @@ func (r *onceResult) size() uint64 {
 }
 
 // named carries a command out under its OnceKey. Only success takes the key: after a
-// refusal nothing has happened, and the same call may be made again.
-func (t *Results) named(a *table.Step, c *command.Cmd, execute func(automatic bool) command.Result) command.Result {
+// refusal nothing has happened, and the same call may be made again. brief describes a new result.
+func (t *Results) named(a *table.Step, c *command.Cmd, brief bool, execute func(automatic bool) command.Result) command.Result {
 	if c.Once.Key == "" {
 		return execute(false)
 	}
@@ -104,9 +105,10 @@ func (t *Results) named(a *table.Step, c *command.Cmd, execute func(automatic bo
 	if (!t.elastic && uint64(len(t.line)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
 		return t.refusal()
 	}
-	r := execute(t.brief)
+	r := execute(t.automatic)
 	if r.Code == command.OK {
 		kept := &onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(digest)}, clock: a.Clock, real: a.Now(), result: r}
+		kept.brief = brief && t.automatic
 		if a.ClusterVersion >= version.Third {
 			kept.subject = t.attach(subjectOf(c, a.ClusterVersion))
 		}
@@ -119,7 +121,7 @@ func (t *Results) named(a *table.Step, c *command.Cmd, execute func(automatic bo
 // the memory limits those, the answer is that of a full cluster, which costs a handler no attempt.
 func (t *Results) refusal() command.Result {
 	switch {
-	case t.brief && t.limit.OnceMemory() < t.limit.OnceBytes:
+	case t.automatic && t.limit.OnceMemory() < t.limit.OnceBytes:
 		return table.Full(command.BoundMemory, "bytes may hold the request IDs of one minute; call less often", t.limit.OnceMemory())
 	case t.elastic:
 		return command.Result{Code: command.KeysFull, N: uint64(len(t.line))}
@@ -143,13 +145,13 @@ func digestOf(c *command.Cmd, clusterVersion uint8) []byte {
 // trim forgets the oldest that are at least so old in real time and past MinAge: all of them if more is 0, else as
 // many as make room for that many more. Beyond the entry's budget it forgets two, so the table still shrinks.
 func (t *Results) trim(a *table.Step, age uint64, more int) {
-	most := t.limit.OnceMemory()
-	if t.brief {
-		most /= briefShare
-	}
-
 	n := 0
 	for _, r := range t.line {
+		most := t.limit.OnceMemory()
+		if r.brief {
+			most /= briefShare
+		}
+
 		room := uint64(len(t.line)+more) <= t.limit.OnceKeys && t.bytes < most
 		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.Spend(table.WorkEvict) {
 			break
@@ -203,12 +205,15 @@ func (t *Results) check(clock uint64) error {
 // Fields codes the results, the oldest first.
 func (t *Results) Fields(k *codec.Coder) {
 	n := k.Count(len(t.line))
-	if line, voids := t.line, t.voids; !k.Reading {
+	if line, voids, automatic := t.line, t.voids, t.automatic; !k.Reading {
 		t.views.Freeze(k)
 		k.Defer(func(k *codec.Coder) {
 			for i := 0; i < n && k.Yield(); i++ {
 				if line[i].Fields(k); k.Has(version.Third) {
 					line[i].subject.write(k, voids)
+				}
+				if automatic {
+					k.Bool(&line[i].brief)
 				}
 			}
 		})
@@ -224,6 +229,9 @@ func (t *Results) Fields(k *codec.Coder) {
 		r.Digest, r.result.Body = table.Clone(r.Digest), table.Clone(r.result.Body)
 		if k.Has(version.Third) {
 			r.subject = t.readSubject(k)
+		}
+		if t.automatic {
+			k.Bool(&r.brief)
 		}
 		t.keep(r)
 	}

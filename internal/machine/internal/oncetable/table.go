@@ -13,14 +13,14 @@ import (
 type Table struct {
 	Keys      Results // of the keys that programs have chosen
 	Requests  Results // of the API's random IDs, from version 5 on
-	Automatic Results // of the IDs that only a client's own retries repeat, from version.AutomaticRequestIDs on
+	Automatic Results // of the IDs that a client has or may have generated, from version.AutomaticRequestIDs on
 }
 
 // New returns an empty table, which needs [Table.Attach].
 func New() *Table {
 	t := &Table{Keys: newResults(), Requests: newResults(), Automatic: newResults()}
 	t.Requests.elastic = true
-	t.Automatic.elastic, t.Automatic.brief = true, true
+	t.Automatic.elastic, t.Automatic.automatic = true, true
 	return t
 }
 
@@ -41,11 +41,11 @@ func (t *Table) Attach(bounds *command.Bounds) {
 // after it has learned of the version, and a cluster may fill up between the two.
 func (t *Table) Run(a *table.Step, c *command.Cmd, noRoom func() bool, execute func(automatic bool) command.Result) command.Result {
 	if c.Once.Key == "" || a.ClusterVersion < version.Fifth {
-		return t.Keys.named(a, c, execute)
+		return t.Keys.named(a, c, false, execute)
 	}
 
 	plain := *c
-	own := t.unmark(&plain.Once, a.ClusterVersion, noRoom)
+	own, brief := t.unmark(&plain.Once, a.ClusterVersion, noRoom)
 
 	holder := own
 	for _, other := range t.parts() {
@@ -57,11 +57,12 @@ func (t *Table) Run(a *table.Step, c *command.Cmd, noRoom func() bool, execute f
 			holder = other
 		}
 	}
-	return holder.named(a, &plain, execute)
+	return holder.named(a, &plain, brief, execute)
 }
 
-// unmark removes the suffix of a key, and returns the part that takes a new result of it.
-func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, noRoom func() bool) *Results {
+// unmark removes the suffix of a key, and returns the part that takes a new result of it. An ID without
+// a mark may be a program's own, so its result is never brief: both of its parts keep it equally long.
+func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, noRoom func() bool) (part *Results, brief bool) {
 	cut := func(suffix string) bool {
 		key, marked := strings.CutSuffix(once.Key, suffix)
 		if !marked || key == "" {
@@ -73,17 +74,17 @@ func (t *Table) unmark(once *command.OnceKey, clusterVersion uint8, noRoom func(
 
 	switch {
 	case cut(command.RequestSuffix):
-		return &t.Requests
+		return &t.Requests, false
 	case clusterVersion < version.AutomaticRequestIDs:
-		return &t.Keys
+		return &t.Keys, false
 	case cut(command.AutomaticSuffix):
-		return &t.Automatic
+		return &t.Automatic, true
 	case !cut(command.UnmarkedSuffix):
-		return &t.Keys
+		return &t.Keys, false
 	case noRoom():
-		return &t.Automatic
+		return &t.Automatic, false
 	default:
-		return &t.Requests
+		return &t.Requests, false
 	}
 }
 
