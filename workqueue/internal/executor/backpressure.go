@@ -43,11 +43,15 @@ const (
 //   - While one waits, loops that have not begun are refused at once. If they shared the room, all might time out.
 //   - The last worker of the target's own queue, or of a shared pool, never waits.
 //   - A wait returns the refusal after roomPatience, when the context ends, or when Handle stops.
-//     A timeout after a wait costs no attempt.
 //   - After a wait in vain, none begins for roomRest.
 //
-// A queue may also have tasks that drop a refused child, or that a refusal would kill. So until a refusal has
-// restarted a task itself, that task is never refused without a try, and waits for only half of its time.
+// A queue may also have tasks that drop a refused child, and need their time for other work. Waiting must not
+// keep those from finishing:
+//
+//   - A task that no refusal can restart never waits.
+//   - Until a refusal has restarted a task, it is never refused without a try, and waits only if it has no deadline.
+//   - If a restarted task times out after a wait, that costs no attempt. Unless it has returned the refusal,
+//     it no longer counts as restarted.
 type backpressure struct {
 	active    atomic.Bool // targets is not empty; a cluster that always had room takes no lock
 	restarted taskSet     // by a refusal that cost them no attempt
@@ -83,7 +87,7 @@ func (x *Executor) SubmitOrWait(ctx context.Context, once string, specs []Spec, 
 	}
 
 	var err error
-	if b := &f.pool.executor.backpressure; b.active.Load() && f.pool.mayWait() && ctx.Err() == nil {
+	if b := &f.pool.executor.backpressure; b.active.Load() && f.mayWait() && ctx.Err() == nil {
 		err = b.submit(ctx, f, x.Name, opensGroup(specs), submit)
 	} else {
 		err = submit()
@@ -102,8 +106,11 @@ func (b *backpressure) submit(ctx context.Context, f *fanOut, queue string, open
 	if !isRefusal(refusal) || !f.hasBegun(queue) || !b.allowsWait(queue) {
 		return refusal
 	}
-	waiting, cancel := f.waitContext(ctx, restarted)
+	waiting, cancel := withAttemptTimeout(ctx)
 	defer cancel()
+	if _, limited := waiting.Deadline(); limited && !restarted {
+		return refusal
+	}
 	if waiting.Err() != nil || !f.beginWait(queue) {
 		return refusal
 	}
@@ -186,23 +193,21 @@ func (b *backpressure) learn(queue string) bool {
 	return true
 }
 
-// excuseTimeout returns the error of an attempt, marked as a refusal if waits have used up its Timeout, or a
-// deadline of the handler's own.
-func excuseTimeout(ctx context.Context, err error) error {
+// excuses reports whether waits may have used up the Timeout of an attempt, or a deadline of its handler,
+// and err would make the task pay for that.
+func (b *backpressure) excuses(ctx context.Context, err error) bool {
 	f := fanOutOf(ctx)
-	if f == nil || !timedOut(ctx, err) {
-		return err
+	if f == nil || !timedOut(ctx, err) || Overloaded(err) {
+		return false
 	}
 	if _, told := read(err); told != nil {
-		return err
+		return false
 	}
 
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.waited {
-		return err
-	}
-	return AtLimit(err)
+	waited := f.waited
+	f.mu.Unlock()
+	return waited && b.restarted.has(taskNote{task: f.attempt.Job.ID})
 }
 
 func timedOut(ctx context.Context, err error) bool {
@@ -217,8 +222,14 @@ func WithoutWaits(ctx context.Context) context.Context {
 	return context.WithValue(ctx, noWaitsKey{}, true)
 }
 
-// mayWait is false for reservations, for batches, and after [WithoutWaits].
-func (p *pool) mayWait() bool { return !p.single && p.batch == nil && p.ctx.Value(noWaitsKey{}) == nil }
+// mayWait is false for reservations, for batches, after [WithoutWaits], and for tasks that no refusal restarts.
+func (f *fanOut) mayWait() bool {
+	p := f.pool
+	if p.single || p.batch != nil || p.ctx.Value(noWaitsKey{}) != nil {
+		return false
+	}
+	return f.attempt.Job.restartsWhenRefused(&p.executor.Options)
+}
 
 // beginWait counts the attempt's worker as waiting, unless the tasks of queue could then be left without one.
 // A waiter keeps its slot in a shared pool, because it may hold a lock that the other handlers need.
@@ -258,22 +269,14 @@ func (p *pool) countWaiters(n int32) (own, shared int) {
 	return int(p.waiters.Add(n)), shared
 }
 
-// waitContext returns a context that ends when a submit with ctx must stop waiting. It includes the Timeout,
-// because the handler may have detached ctx from it.
-func (f *fanOut) waitContext(ctx context.Context, restarted bool) (context.Context, context.CancelFunc) {
+// withAttemptTimeout returns a context that also ends with the attempt's Timeout, from which the handler may
+// have detached ctx.
+func withAttemptTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	own, limited := ctx.Deadline()
-	deadline := own
 	if timeout, ok := ctx.Value(timeoutKey{}).(time.Time); ok && (!limited || timeout.Before(own)) {
-		deadline, limited = timeout, true
+		return context.WithDeadline(ctx, timeout)
 	}
-	if limited && !restarted {
-		deadline = f.began.Add(deadline.Sub(f.began) / 2)
-	}
-
-	if deadline.Equal(own) {
-		return ctx, func() {}
-	}
-	return context.WithDeadline(ctx, deadline)
+	return ctx, func() {}
 }
 
 // pause sleeps, and reports whether the wait may go on.

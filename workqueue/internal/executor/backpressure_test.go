@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +18,8 @@ var errNoRoom = AtLimit(queuetype.ErrFull)
 
 // loopingAttempt returns the context of an attempt that has submitted to target, for which its queue waits.
 func loopingAttempt(t *testing.T, target *Executor) (context.Context, context.CancelFunc) {
-	p := &pool{executor: &Executor{Name: "parents"}, size: 2, stopping: make(chan struct{})}
+	x := &Executor{Name: "parents", Options: Options{MaxAttempts: 3, Backoff: FullJitter}, env: &Env{Log: slog.New(slog.DiscardHandler)}}
+	p := &pool{executor: x, size: 2, stopping: make(chan struct{})}
 	p.ctx = withPool(t.Context(), p)
 	p.executor.backpressure.learn(target.Name)
 
@@ -87,4 +89,79 @@ func TestWhatIsKeptAboutFanOutsIsLimited(t *testing.T) {
 	require.Len(t, f.targets, maxTargets)
 	require.Len(t, x.backpressure.targets, maxTargets)
 	require.Len(t, x.acceptedKeys.notes, maxTaskNotes)
+}
+
+// fail ends the attempt of ctx with err, and returns what becomes of its task.
+func fail(ctx context.Context, err error) Disposition {
+	f := fanOutOf(ctx)
+	return f.pool.executor.Fail(ctx, f.attempt.Job, nil, err).End
+}
+
+// waits reports whether a submit waits when it is refused once.
+func waits(ctx context.Context, target *Executor) bool {
+	_, err := answering(ctx, target, errNoRoom, nil)
+	return err == nil
+}
+
+func TestATaskWithLimitedTimeWaitsOnlyAfterItHasReturnedARefusal(t *testing.T) {
+	for name, limit := range map[string]func(context.Context, time.Time) (context.Context, context.CancelFunc){
+		"own deadline": context.WithDeadline,
+		"detached from its Timeout": func(ctx context.Context, end time.Time) (context.Context, context.CancelFunc) {
+			return context.WithValue(ctx, timeoutKey{}, end), func() {}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mail := &Executor{Name: "mail"}
+				ctx, _ := loopingAttempt(t, mail)
+				ctx, cancel := limit(ctx, time.Now().Add(time.Minute))
+				defer cancel()
+				require.False(t, waits(ctx, mail))
+
+				require.Equal(t, Snooze, fail(ctx, errNoRoom))
+				began := time.Now()
+				_, err := answering(ctx, mail, errNoRoom)
+				require.Equal(t, errNoRoom, err)
+				require.Equal(t, time.Minute, time.Since(began))
+
+				require.Equal(t, Snooze, fail(ctx, fmt.Errorf("%w: %w", context.DeadlineExceeded, err)))
+				require.True(t, fanOutOf(ctx).pool.executor.backpressure.restarted.has(taskNote{}), "it still returns its refusals")
+			})
+		})
+	}
+}
+
+func TestATaskThatCannotBeRestartedNeverWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mail := &Executor{Name: "mail"}
+		ctx, _ := loopingAttempt(t, mail)
+		f := fanOutOf(ctx)
+		require.True(t, waits(ctx, mail))
+
+		f.attempt.Job.Limits = &Limits{Attempts: 1}
+		require.False(t, waits(ctx, mail))
+
+		f.attempt.Job.Limits, f.pool.executor.Options.AtMostOnce = nil, true
+		require.False(t, waits(ctx, mail))
+	})
+}
+
+func TestADeadlineAfterAWaitIsExcusedOnceForEachReturnedRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mail := &Executor{Name: "mail"}
+		ctx, _ := loopingAttempt(t, mail)
+		require.True(t, waits(ctx, mail))
+		require.Equal(t, Retry, fail(ctx, context.DeadlineExceeded), "the wait had no deadline to use up")
+
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		for range 2 {
+			require.Equal(t, Snooze, fail(ctx, errNoRoom))
+			require.True(t, waits(ctx, mail))
+			require.Equal(t, Snooze, fail(ctx, context.DeadlineExceeded))
+
+			require.False(t, waits(ctx, mail), "it may drop the refusal, and need its time for other work")
+			require.Equal(t, Retry, fail(ctx, context.DeadlineExceeded))
+		}
+	})
 }

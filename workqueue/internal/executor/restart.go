@@ -21,7 +21,7 @@ func (x *Executor) noteRestart(ctx context.Context, j *Job, v *Outcome) {
 	}
 
 	returned := v.cause == recorder.Overloaded
-	if returned && f.pool.mayWait() {
+	if returned && f.mayWait() {
 		x.backpressure.restarted.add(taskNote{task: j.ID})
 		for _, queue := range f.refusedHalfway() {
 			if x.backpressure.learn(queue) {
@@ -82,6 +82,12 @@ func (s *taskSet) add(n taskNote) bool {
 	}
 	s.notes[n] = struct{}{}
 	return true
+}
+
+func (s *taskSet) remove(n taskNote) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.notes, n)
 }
 
 func (s *taskSet) has(n taskNote) bool {

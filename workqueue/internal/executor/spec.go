@@ -60,6 +60,12 @@ func (j *Job) EffectiveLimits(c *Options) Limits {
 // LastAttempt reports whether a failure that counts would now kill the task.
 func (j *Job) LastAttempt(c *Options) bool { return int(j.Failed)+1 >= j.EffectiveLimits(c).Attempts }
 
+// restartsWhenRefused reports whether the task runs again, at no cost, after its handler has returned a refusal.
+// A task with one attempt does not, because its handler may not be safe to repeat.
+func (j *Job) restartsWhenRefused(c *Options) bool {
+	return !c.AtMostOnce && j.EffectiveLimits(c).Attempts != 1
+}
+
 // Spec is a task to be submitted.
 type Spec struct {
 	Payload     []byte
