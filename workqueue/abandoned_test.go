@@ -149,7 +149,7 @@ func TestMissingPredecessorsCostASharedCommandOneMoreCommit(t *testing.T) {
 	})
 }
 
-func TestAnAbandonedSubmitOfARefusedCommandIsNotSentAgain(t *testing.T) {
+func TestRetryFindsAnAbandonedSubmitWhoseCommandWasRefusedForAnother(t *testing.T) {
 	withAndWithoutBatches(t, func(t *testing.T, w *world, n *node) {
 		q, err := Open[load](n, "q", Config{})
 		require.NoError(t, err)
@@ -163,12 +163,39 @@ func TestAnAbandonedSubmitOfARefusedCommandIsNotSentAgain(t *testing.T) {
 		require.ErrorIs(t, errs[0], consensus.ErrUnknown)
 		require.NoError(t, errs[2])
 
-		_, err = consensus.Retry[TaskID](t.Context(), errs[0])
-		require.ErrorIs(t, err, consensus.ErrNoQuorum)
-		require.NotErrorIs(t, err, consensus.ErrUnknown)
+		id, err := consensus.Retry[TaskID](t.Context(), errs[0])
+		require.NoError(t, err)
+		require.NotEmpty(t, id)
 		stats, err := q.Stats(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, 1, stats.Ready)
+		require.Equal(t, 2, stats.Ready)
+	})
+}
+
+func TestAbandonedSubmitsDoNotDelayAFullQueueAndRetryHasItsAnswer(t *testing.T) {
+	withAndWithoutBatches(t, func(t *testing.T, w *world, n *node) {
+		const room = 10
+		q, err := Open[load](n, "q", Config{MaxReady: room + 1})
+		require.NoError(t, err)
+		_, err = q.Submit(t.Context(), load{})
+		require.NoError(t, err)
+		hasty, cancel := context.WithTimeout(t.Context(), w.commit*3/2)
+		defer cancel()
+
+		errs := make([]error, 300)
+		contexts := []context.Context{t.Context(), hasty}
+		commits := atOnce(t, w, q, len(errs), func(i int) { _, errs[i] = q.Submit(contexts[i%2], load{i}) })
+		require.LessOrEqual(t, commits, 3)
+
+		accepted := 0
+		for _, err := range errs {
+			if _, err = consensus.Retry[TaskID](t.Context(), err); err == nil {
+				accepted++
+			} else {
+				require.ErrorIs(t, err, ErrFull)
+			}
+		}
+		require.Equal(t, room, accepted)
 	})
 }
 

@@ -32,24 +32,15 @@ func (d *Queue) sendSeparately(whole *flight) {
 	d.flyPieces(pieces)
 }
 
-// split returns a flight for each submission of f. It ends those whose callers have left, so that their
-// Retry reports that nothing has happened.
+// split returns a flight for each submission of f. That includes those whose callers have left, because
+// their Retry must return the cluster's answer.
 func (d *Queue) split(f *flight) (pieces []*flight) {
-	var unwanted []*flight
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, s := range f.subs {
-		piece := &flight{queue: d, entered: d.entered, abandoned: s.left}
+		piece := &flight{queue: d, entered: d.entered}
 		piece.add(s)
-		if s.left == nil {
-			pieces = append(pieces, piece)
-		} else {
-			unwanted = append(unwanted, piece)
-		}
-	}
-	d.mu.Unlock()
-
-	for _, piece := range unwanted {
-		d.land(piece, &reply{err: d.engine.Ledger.Unserved(piece.abandoned)}, 0)
+		pieces = append(pieces, piece)
 	}
 	return pieces
 }
