@@ -19,7 +19,7 @@ func ExampleQueue_Submit() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer n.Leave(ctx)
+	defer func() { _ = n.Leave(ctx) }()
 
 	type email struct{ To, Subject string }
 	emails, err := workqueue.Open[email](n, "emails", workqueue.Config{})
@@ -60,7 +60,7 @@ func ExampleQueue_Handle() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer n.Leave(ctx)
+	defer func() { _ = n.Leave(ctx) }()
 
 	emails, err := workqueue.Open[string](n, "emails", workqueue.Config{MaxAttempts: 3})
 	if err != nil {

@@ -21,7 +21,7 @@ func ExampleMutex_Do() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer n.Leave(ctx)
+	defer func() { _ = n.Leave(ctx) }()
 
 	// The function's context is cancelled before anyone else can get the lock, so pass it to all real work.
 	// The token rises with every holder, which lets a database refuse a holder that was paused.
@@ -57,7 +57,7 @@ func ExampleMutex_Lock() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer n.Leave(ctx)
+	defer func() { _ = n.Leave(ctx) }()
 
 	waiting, cancel := context.WithTimeout(ctx, time.Minute)
 	h, err := n.Mutex("invoice/42").Lock(waiting)
@@ -66,7 +66,7 @@ func ExampleMutex_Lock() {
 		fmt.Println("not locked:", err) // there is nothing to unlock
 		return
 	}
-	defer h.Unlock(ctx) // for an early return; Unlock may be repeated
+	defer func() { _ = h.Unlock(ctx) }() // for an early return; Unlock may be repeated
 
 	// The hold's context is cancelled when the lock is lost or unlocked.
 	work := h.Context()
@@ -88,7 +88,7 @@ func ExampleMutex_TryLock() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer n.Leave(ctx)
+	defer func() { _ = n.Leave(ctx) }()
 
 	// Another job is working on the invoice. It would exclude this one from any node, including the same.
 	other, err := n.Mutex("invoice/42").Lock(ctx, lock.WithOwner("nightly billing"))
@@ -96,7 +96,7 @@ func ExampleMutex_TryLock() {
 		fmt.Println("not locked:", err)
 		return
 	}
-	defer other.Unlock(ctx)
+	defer func() { _ = other.Unlock(ctx) }()
 
 	h, err := n.Mutex("invoice/42").TryLock(ctx)
 	if held, ok := errors.AsType[*lock.LockedError](err); ok {
@@ -107,7 +107,7 @@ func ExampleMutex_TryLock() {
 		fmt.Println("not locked:", err)
 		return
 	}
-	defer h.Unlock(ctx)
+	defer func() { _ = h.Unlock(ctx) }()
 	fmt.Println("sending the invoice with token", h.Token()) // do the work under h.Context()
 	// Output:
 	// skipping: held by nightly billing on alice
