@@ -36,6 +36,9 @@ func (a *attempt) leave(cause error) (cancelled bool) {
 	return cancelled
 }
 
+// wanted reports whether a flight still has a caller.
+func (a *attempt) wanted() bool { return a.flights.Load() > 0 }
+
 // join adds a flight. If its callers have all given up, it ends the flight instead and returns false.
 func (a *attempt) join(f *flight) bool {
 	d := f.queue

@@ -33,12 +33,18 @@ func (d *Queue) sendSeparately(whole *flight) {
 }
 
 // split returns a flight for each submission of f. That includes those whose callers have left, because
-// their Retry must return the cluster's answer.
+// their Retry must return the cluster's answer. But if f was given up, so are its pieces: its last caller
+// has been told that nothing was sent, or waits for its end.
 func (d *Queue) split(f *flight) (pieces []*flight) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	abandoned := f.abandoned
+	if f.attempt != nil && f.attempt.wanted() {
+		abandoned = nil
+	}
 	for _, s := range f.subs {
-		piece := &flight{queue: d, entered: d.entered}
+		piece := &flight{queue: d, entered: d.entered, abandoned: abandoned}
 		piece.add(s)
 		pieces = append(pieces, piece)
 	}

@@ -1,0 +1,73 @@
+package durable
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+// fullLedger refuses every submit, and counts the commands.
+type fullLedger struct {
+	executor.Ledger
+	commands int
+}
+
+func (l *fullLedger) DoOnce(context.Context, command.OnceKey, command.Op, command.Message) (command.Result, error) {
+	l.commands++
+	return command.Result{Code: command.Full}, nil
+}
+
+func (*fullLedger) Unserved(ctx context.Context) error { return consensus.NothingDone(ctx.Err()) }
+
+// The callers leave just before the flight is split.
+func TestAFlightWithoutCallersIsSentSeparatelyOnlyIfItsCommandWentOn(t *testing.T) {
+	for name, c := range map[string]struct {
+		flights int // of its command; 0 if it was not sent
+		sent    bool
+	}{
+		"not sent":            {},
+		"command cancelled":   {flights: 1},
+		"another queue waits": {flights: 2, sent: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ledger := &fullLedger{}
+				e := &Engine{Env: &executor.Env{Ctx: t.Context(), Ledger: ledger}}
+				e.batches.known.Store(true)
+				d := &Queue{Executor: &executor.Executor{Name: "jobs"}, engine: e}
+				f := &flight{queue: d}
+				for range 2 {
+					f.add(&submission{queue: d, tasks: make([]command.TaskSpec, 1), done: make(chan struct{})})
+				}
+				if c.flights > 0 {
+					f.attempt = e.newAttempt(c.flights)
+				}
+
+				ended, cancel := context.WithCancel(t.Context())
+				cancel()
+				var last error
+				go func() {
+					for _, s := range f.subs {
+						_, last = d.abandon(ended, s)
+					}
+				}()
+				synctest.Wait()
+				d.sendSeparately(f)
+				synctest.Wait()
+
+				require.Equal(t, c.sent, ledger.commands > 0, "the last caller was told: %v", last)
+				if c.sent {
+					require.ErrorIs(t, last, consensus.ErrUnknown)
+				} else {
+					require.ErrorIs(t, last, consensus.ErrNoQuorum)
+				}
+			})
+		})
+	}
+}
