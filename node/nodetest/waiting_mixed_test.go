@@ -3,12 +3,14 @@ package nodetest_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -117,5 +119,28 @@ func TestAHandlersOwnDeadlineAfterAWaitCostsNoAttempt(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		require.Greater(t, attempts.Load(), int64(3))
 		require.Zero(t, r.stats(r.parents).Dead)
+	})
+}
+
+// The rows come from a query with a deadline, which the context of the submits does not show.
+func TestADeadlineThatTheSubmitsDoNotHaveKillsNoLoop(t *testing.T) {
+	withLoopRig(t, 1, func(t *testing.T, r *loopRig) {
+		r.crowd(1, workqueue.MaxAttempts(2))
+		r.sendMail(1)
+		r.handle(r.parents, workqueue.Workers{N: 1}, func(ctx context.Context, task *bytesTask) error {
+			query, cancel := context.WithTimeout(ctx, 10*time.Second)
+			defer cancel()
+
+			for i := 0; i < 100 && query.Err() == nil; i++ {
+				if err := r.submitChild(ctx, r.mail, task, i); err != nil {
+					return err
+				}
+			}
+			return query.Err()
+		})
+
+		time.Sleep(2 * time.Minute)
+		require.NoError(t, r.Node(0).Admin().SetLimit(t.Context(), node.LimitMemoryBytes, 128<<20))
+		r.finishes(r.parents, 1, time.Minute, math.MaxInt)
 	})
 }

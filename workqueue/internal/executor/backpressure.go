@@ -50,11 +50,12 @@ const (
 //
 //   - A task that no refusal can restart never waits.
 //   - Until a refusal has restarted a task, it is never refused without a try, and waits only if it has no deadline.
-//   - If a restarted task times out after a wait, that costs no attempt. Unless it has returned the refusal,
-//     it no longer counts as restarted.
+//   - A timeout after a wait costs no attempt. The task then waits again only after it has returned a refusal,
+//     because the context of its submits need not show its deadline.
 type backpressure struct {
 	active    atomic.Bool // targets is not empty; a cluster that always had room takes no lock
 	restarted taskSet     // by a refusal that cost them no attempt
+	excused   taskSet     // have timed out after a wait
 
 	mu      sync.Mutex
 	targets map[string]lastWait // by queue; at most maxTargets
@@ -97,7 +98,8 @@ func (x *Executor) SubmitOrWait(ctx context.Context, once string, specs []Spec, 
 }
 
 func (b *backpressure) submit(ctx context.Context, f *fanOut, queue string, opens bool, submit func() error) error {
-	restarted := b.restarted.has(taskNote{task: f.attempt.Job.ID})
+	task := taskNote{task: f.attempt.Job.ID}
+	restarted := b.restarted.has(task)
 	if refusal := b.giveWay(f, queue, opens); refusal != nil && restarted {
 		return refusal
 	}
@@ -108,7 +110,7 @@ func (b *backpressure) submit(ctx context.Context, f *fanOut, queue string, open
 	}
 	waiting, cancel := withAttemptTimeout(ctx)
 	defer cancel()
-	if _, limited := waiting.Deadline(); limited && !restarted {
+	if _, limited := waiting.Deadline(); !restarted && (limited || b.excused.has(task)) {
 		return refusal
 	}
 	if waiting.Err() != nil || !f.beginWait(queue) {
@@ -193,9 +195,9 @@ func (b *backpressure) learn(queue string) bool {
 	return true
 }
 
-// excuses reports whether waits may have used up the Timeout of an attempt, or a deadline of its handler,
+// isExcused reports whether waits may have used up the Timeout of an attempt, or a deadline of its handler,
 // and err would make the task pay for that.
-func (b *backpressure) excuses(ctx context.Context, err error) bool {
+func isExcused(ctx context.Context, err error) bool {
 	f := fanOutOf(ctx)
 	if f == nil || !timedOut(ctx, err) || Overloaded(err) {
 		return false
@@ -205,9 +207,8 @@ func (b *backpressure) excuses(ctx context.Context, err error) bool {
 	}
 
 	f.mu.Lock()
-	waited := f.waited
-	f.mu.Unlock()
-	return waited && b.restarted.has(taskNote{task: f.attempt.Job.ID})
+	defer f.mu.Unlock()
+	return f.waited
 }
 
 func timedOut(ctx context.Context, err error) bool {

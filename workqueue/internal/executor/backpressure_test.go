@@ -150,18 +150,22 @@ func TestADeadlineAfterAWaitIsExcusedOnceForEachReturnedRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mail := &Executor{Name: "mail"}
 		ctx, _ := loopingAttempt(t, mail)
-		require.True(t, waits(ctx, mail))
-		require.Equal(t, Retry, fail(ctx, context.DeadlineExceeded), "the wait had no deadline to use up")
+		attempt := func(err error) (waited bool, end Disposition) {
+			fanOutOf(ctx).waited = false
+			return waits(ctx, mail), fail(ctx, err)
+		}
 
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		for range 2 {
-			require.Equal(t, Snooze, fail(ctx, errNoRoom))
-			require.True(t, waits(ctx, mail))
-			require.Equal(t, Snooze, fail(ctx, context.DeadlineExceeded))
+		for range 3 {
+			waited, end := attempt(context.DeadlineExceeded)
+			require.True(t, waited)
+			require.Equal(t, Snooze, end)
 
-			require.False(t, waits(ctx, mail), "it may drop the refusal, and need its time for other work")
-			require.Equal(t, Retry, fail(ctx, context.DeadlineExceeded))
+			waited, end = attempt(context.DeadlineExceeded)
+			require.False(t, waited, "it may drop the refusal, and need its time for other work")
+			require.Equal(t, Retry, end)
+
+			_, end = attempt(errNoRoom)
+			require.Equal(t, Snooze, end)
 		}
 	})
 }
