@@ -128,7 +128,9 @@ func useUndecodable(d *dataset) {
 }
 
 // addWithRandomID makes a call as the clients for other languages do. Its answer is stored apart from the once keys.
-func addWithRandomID(d *dataset) { addOnce(d, "random ID", "3f2b8c1e-7a4d-4e96-b0c5-9d1e6f2a8b47", nil) }
+func addWithRandomID(d *dataset) {
+	addOnce(d, "random ID", "3f2b8c1e-7a4d-4e96-b0c5-9d1e6f2a8b47", nil)
+}
 
 // addOnce adds to a counter through the API, and checks that only the first call with this request ID has counted.
 func addOnce(d *dataset, counter, requestID string, header http.Header) {
