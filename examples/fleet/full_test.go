@@ -29,7 +29,7 @@ func fill(t *testing.T, n *node.Node, keys int) {
 }
 
 func TestTheServiceStartsInAFullClusterAndRegistersItsScheduleLater(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for name, test := range map[string]struct{ keys, backlog int }{
 		"with a backlog":                 {keys: 42, backlog: 1},
 		"a new queue":                    {keys: 42},

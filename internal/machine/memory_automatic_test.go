@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -22,6 +23,7 @@ func (c *bulk) visits() int { return int(c.m.counters.values["visits"]) }
 var automaticSuffixes = []string{command.AutomaticSuffix, command.UnmarkedSuffix}
 
 func TestAFullClusterAdmitsAutomaticIDsAndKeepsThoseOfPrograms(t *testing.T) {
+	testsize.LargeRaced(t)
 	const own, perSecond, seconds = 200, 10, 900 // 10 a second are 160 at 64 MiB
 
 	for _, suffix := range automaticSuffixes {
@@ -86,6 +88,7 @@ func TestAnUnmarkedIDThatVersion7AdmitsKeepsItsHour(t *testing.T) {
 }
 
 func TestAFullClusterKeepsAnUnmarkedIDAsLongAsVersion7WithRoom(t *testing.T) {
+	testsize.LargeRaced(t)
 	// remembered reports whether the first of some calls, one every two seconds, is still recognized after the last.
 	remembered := func(c *bulk, first, others string, calls int) bool {
 		require.Equal(t, command.OK, c.visit(ordinary, 0, first).Code)

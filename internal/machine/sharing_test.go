@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 const sharedValues, sharedBytes = 200, 16 << 10
@@ -101,6 +102,7 @@ func TestTheHistoryHoldsEachValueOnce(t *testing.T) {
 }
 
 func TestAHistoryThatSharesValuesTakesNoMoreThanItCounts(t *testing.T) {
+	testsize.LargeRaced(t)
 	const events = 2000
 	for _, sizes := range [][]int{{10}, {codec.MinShared}, {codec.MinShared + 1, 10, 10}, {10, 20_000, 10}} {
 		for _, keys := range []int{7, 3 * events} {

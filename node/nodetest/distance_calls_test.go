@@ -37,7 +37,7 @@ func repeatCalls(t *testing.T, call webCall) (count *atomic.Int64, stop func()) 
 }
 
 func TestLargeTasksShareARoundTrip(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	atDistance(t, regionalTrip, func(t *testing.T, c *webCluster) {
 		rate := func(call webCall) float64 {
@@ -55,7 +55,7 @@ func TestLargeTasksShareARoundTrip(t *testing.T) {
 }
 
 func TestALockIsQuickOnALinkThatLargeTasksFill(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const size = 50_000
 	for name, limit := range map[string]time.Duration{"submits": 100 * time.Millisecond, "claims": 250 * time.Millisecond} {

@@ -69,7 +69,7 @@ func claimedTasks(t *testing.T, q *workqueue.Queue[[]byte]) int {
 }
 
 func TestDistantWorkersStayBusy(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	const each, warm, measured, batch = 20 * time.Millisecond, 4 * time.Second, 2 * time.Second, 2
 	for _, kind := range []string{"durable", "volatile", "pool", "batch"} {
@@ -113,7 +113,7 @@ func TestDistantWorkersStayBusy(t *testing.T) {
 }
 
 func TestOnlyShortTasksAreClaimedAheadAndOnlyAtADistance(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ trip, each time.Duration }{
 		"long tasks":    {trip: 150 * time.Millisecond, each: time.Second},
@@ -168,7 +168,7 @@ func TestADistantNodeLeavesScarceTasksToNearWorkers(t *testing.T) {
 }
 
 func TestFewDistantWorkersNoticeABacklogThatGrowsSlowly(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, workers := range []int{1, 2} {
 		atDistance(t, 150*time.Millisecond, func(t *testing.T, c *webCluster) {
 			const each = 100 * time.Millisecond
@@ -215,7 +215,7 @@ func TestAnIdleNodeStealsWhatADistantOneHasClaimed(t *testing.T) {
 }
 
 func TestADistantWorkerHandsBackWhatItCannotStart(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, why := range []string{"it stops", "its tasks become long"} {
 		t.Run(why, func(t *testing.T) {
 			atDistance(t, 150*time.Millisecond, func(t *testing.T, c *webCluster) {

@@ -78,7 +78,7 @@ func (c deployCell) want() string {
 }
 
 func TestEveryCellOfTheRuleForDeploys(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for fields, play := range fieldChanges {
 		t.Run(fields, func(t *testing.T) {

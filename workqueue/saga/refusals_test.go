@@ -17,7 +17,7 @@ import (
 )
 
 func TestRunsThatWaitForAnotherWorkerDoNotDelayOthers(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const waiting = 400

@@ -10,10 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
 func TestASignalEndsAStreamWhosePipeIsFull(t *testing.T) {
+	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		m := newMailRig(p)
 		m.attempt("a", nil)
