@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 const (
@@ -24,8 +25,9 @@ type backlog struct {
 	places               flow.Places
 	answerSize           int // of recent reads
 
-	releases []*call // that wait behind held writes, in order
-	epoch    time.Time
+	releases  []*call          // that wait behind held writes, in order
+	abandoned map[uint64]*call // that keep their room until the gateway has ended them
+	epoch     time.Time
 }
 
 type gate = flow.Gate[*call]
@@ -33,7 +35,7 @@ type gate = flow.Gate[*call]
 func newBacklog() backlog {
 	return backlog{
 		writes: flow.NewGate[*call](backlogTime, backlogBytes), locks: flow.NewGate[*call](backlogTime, backlogBytes),
-		reads: flow.NewGate[*call](0, backlogBytes), epoch: time.Now(),
+		reads: flow.NewGate[*call](0, backlogBytes), abandoned: map[uint64]*call{}, epoch: time.Now(),
 	}
 }
 
@@ -155,7 +157,7 @@ func (b *backlog) pass(g *gate, k *call, now time.Duration) bool {
 	return true
 }
 
-// ended takes a call out of the backlog. client.mu is held.
+// ended takes a call out of the backlog after its answer, or after its caller has left. client.mu is held.
 func (l *link) ended(k *call, answered bool) {
 	if l == nil {
 		return
@@ -169,18 +171,45 @@ func (l *link) ended(k *call, answered bool) {
 		k.held = nil
 	case k.parcel == flow.Parcel{}:
 		b.releases = slices.DeleteFunc(b.releases, func(r *call) bool { return r == k })
-	case !answered: // a gateway does not answer a cancelled call
+	case answered:
+		b.answered(k, &k.result, true, now)
+	case l.endsCancelled:
 		g.Abandon(k.made.Sub(b.epoch), now)
-		g.Cancel(k.parcel, now)
-	case k.kind == frameDo:
-		g.Done(k.parcel, true, now)
-		b.places.Answered(&k.result, now)
+		b.abandoned[k.id], k.late = k, outcome.ExpectLate(k.err)
 	default:
-		g.Done(k.parcel, true, now)
-		b.answerSize += (len(k.result.Body) - b.answerSize) / 8
+		g.Abandon(k.made.Sub(b.epoch), now)
+		g.Drop(k.parcel, now)
 	}
+	l.wake()
+}
 
-	if b.writes.Waiting()+b.locks.Waiting()+b.reads.Waiting()+len(b.releases) > 0 {
+// endedLate frees the room of an abandoned call when f, its last frame, arrives. client.mu is held.
+func (l *link) endedLate(k *call, f frame, res *command.Result) {
+	b := &l.backlog
+	delete(b.abandoned, k.id)
+	k.late.End(f.answers())
+
+	if now := time.Since(b.epoch); f.answers() {
+		b.answered(k, res, false, now)
+	} else {
+		b.gateOf(k).Drop(k.parcel, now)
+	}
+	l.wake()
+}
+
+// answered frees the room of a call. wanted says that its caller is still waiting.
+func (b *backlog) answered(k *call, res *command.Result, wanted bool, now time.Duration) {
+	b.gateOf(k).Done(k.parcel, wanted, now)
+	if k.kind == frameDo {
+		b.places.Answered(res, now)
+	} else {
+		b.answerSize += (len(res.Body) - b.answerSize) / 8
+	}
+}
+
+// wake lets the writer look for room, if a call waits for it. client.mu is held.
+func (l *link) wake() {
+	if b := &l.backlog; b.writes.Waiting()+b.locks.Waiting()+b.reads.Waiting()+len(b.releases) > 0 {
 		l.ready.Notify()
 	}
 }

@@ -26,12 +26,12 @@ const (
 	frameQuery   byte = 3 // MaxAge, AtLeast; body command.Query
 	frameWatch   byte = 4 // topic, revision; body is the name
 	frameCredit  byte = 5 // bytes of a watch that the caller has consumed
-	frameCancel  byte = 6 // ends a call or a watch
+	frameCancel  byte = 6 // ends a call or a watch; see endsCancelled
 	frameRoute   byte = 7 // id is a session whose events the caller wants
 	frameUnroute byte = 8
 
 	// To the caller.
-	frameWelcome byte = 16 // genesis and cluster version of the site
+	frameWelcome byte = 16 // genesis and cluster version of the site, flags
 	frameResult  byte = 17 // body command.Result
 	frameFailure byte = 18 // code and its arguments; body is the text; id 0 ends the stream
 	frameEvent   byte = 19 // body command.Event of a session
@@ -41,6 +41,10 @@ const (
 // ownQueuesOnly is a flag of a frameDo: its tasks may depend only on tasks of the queues that it
 // submits to. The caller's gateway sets it, because it cannot tell which queue a task is in.
 const ownQueuesOnly = 1
+
+// endsCancelled is a flag of a frameWelcome: a command or read that is cancelled still gets one last frame,
+// which is its answer or failCancelled. A gateway of 0.8.0 may send none.
+const endsCancelled = 1
 
 const (
 	protocolVersion = 1

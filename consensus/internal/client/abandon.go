@@ -29,6 +29,7 @@ func (c *Client) abandon(k *call) {
 		c.abandoned[k.id] = k
 		if k.stage.Load() == left {
 			gateOf(c, k).Abandon(k.since, now)
+			k.awaited = outcome.ExpectLate(k.err)
 		}
 	case k.signer != nil && k.link != nil && k.stage.Load() == left: // a release, which takes no room
 		c.abandoned[k.id] = k
@@ -47,6 +48,7 @@ func (c *Client) settleAbandoned(l link, r *protocol.Reply, now time.Duration) {
 		return
 	}
 	delete(c.abandoned, r.ID)
+	k.awaited.End(r.Verdict == protocol.Answered)
 
 	if r.Verdict != protocol.Answered {
 		if k.inFlight() {
