@@ -210,8 +210,9 @@ func TestAClientThatLeavesReleasesItsLocksAtOnce(t *testing.T) {
 	withMembers(t, 1, nil, func(t *testing.T, r *clientRig) {
 		for _, leave := range []func(*node.Node, context.Context) error{(*node.Node).Leave, (*node.Node).Decommission} {
 			client := r.start()
-			_, err := client.Mutex("job").Lock(r.within(time.Second))
+			held, err := client.Mutex("job").Lock(r.within(time.Second))
 			require.NoError(t, err)
+			context.AfterFunc(held.Context(), func() { _ = held.Unlock(t.Context()) })
 			began := time.Now()
 			require.NoError(t, leave(client, t.Context()))
 			require.Less(t, time.Since(began), 100*time.Millisecond, "no step waits for a timer")

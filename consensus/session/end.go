@@ -56,10 +56,16 @@ func (s *Session) lose(cause error) {
 // end ends the session for its owner. Only the first call counts, and is told so. When it
 // returns to that caller, all contexts that hang on the session have ended.
 func (s *Session) end(cause error) (first bool) {
+	_, first = s.endHolds(cause)
+	return first
+}
+
+// endHolds is end, and also returns the holders that it has told.
+func (s *Session) endHolds(cause error) (_ map[uint64]Holder, first bool) {
 	s.mu.Lock()
 	if s.lost != nil {
 		s.mu.Unlock()
-		return false
+		return nil, false
 	}
 	// Set before anybody is told, so that nobody who is told finds it still valid.
 	s.lost, s.held = cause, len(s.holds) > 0
@@ -83,7 +89,7 @@ func (s *Session) end(cause error) (first bool) {
 	if late, ok := errors.AsType[*lateError](cause); ok {
 		s.keeper.warnOfDelay(late)
 	}
-	return true
+	return holds, true
 }
 
 // Running tells that a function runs that relies on the session, until done is
@@ -203,6 +209,16 @@ func (s *Session) leave(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// leaveAfter is leave for a session whose holders have only just been told to stop.
+func (s *Session) leaveAfter(ctx context.Context, told map[uint64]Holder) error {
+	// Functions come first, because their session must be kept for as long as they run.
+	if s.quiet(ctx) == nil && !awaitUnlocks(ctx, leaversOf(told)) {
+		return fmt.Errorf("close session %s: %w", s.ID(),
+			consensus.NothingDone(fmt.Errorf("%w: it is left to expire, because its holders have not unlocked", context.Cause(ctx))))
+	}
+	return s.leave(ctx)
 }
 
 // Close ends the session: first for its owner, then on the cluster, which frees at

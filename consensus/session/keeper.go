@@ -350,7 +350,8 @@ func (k *Keeper) Go(fn func(ctx context.Context)) {
 
 // Leave ends every session, for its owners first. The functions that run under Do
 // and Run are waited for: what they hold is freed only after they have returned.
-// Then the sessions are closed, so that all that hangs on them is free at once.
+// Other holders get up to a second to unlock. Then the sessions are closed, so that
+// all that hangs on them is free at once.
 // Nothing is opened any more. When ctx ends first, what still runs or was not
 // answered is left to expire. A node uses [Keeper.Drain] and [Keeper.Release] instead, which keep
 // the sessions usable while functions stop.
@@ -363,13 +364,14 @@ func (k *Keeper) Leave(ctx context.Context) error {
 	k.leaving = true
 	k.mu.Unlock()
 	all := k.managed()
-	for _, s := range all {
-		s.end(consensus.ErrClosed)
+	told := make([]map[uint64]Holder, len(all))
+	for i, s := range all {
+		told[i], _ = s.endHolds(consensus.ErrClosed)
 	}
 	errs := make([]error, len(all))
 	var wg sync.WaitGroup
 	for i, s := range all {
-		wg.Go(func() { errs[i] = s.leave(ctx) })
+		wg.Go(func() { errs[i] = s.leaveAfter(ctx, told[i]) })
 	}
 	wg.Wait()
 	return errors.Join(append(errs, k.stopped(ctx))...)

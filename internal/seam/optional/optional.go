@@ -69,7 +69,10 @@ type Leaver interface {
 	InHandler() bool
 	// InUse reports whether a function or handler that has not returned runs under the hold, or took it.
 	InUse() bool
-	// Abandon releases the hold in the background, if it was stopped and is not in use.
+	// TimeToStop returns how much longer a holder that was told to stop may take. It is 0 if the holder
+	// was not told, or has unlocked.
+	TimeToStop() time.Duration
+	// Abandon releases the hold in the background once its TimeToStop is over, if it was stopped and is not in use.
 	Abandon()
 	// Election returns the name of the election, or "" if the hold is not a leadership.
 	Election() string

@@ -11,7 +11,7 @@
 //     deadline, they are told after 10 s.
 //   - At 50% of the reserve, API sessions end. Without a deadline, they end after 35 s.
 //   - At 65% of the reserve, tasks, locks, leaderships and sessions are released. Without a deadline, that
-//     happens when all functions have returned.
+//     happens when all functions have returned, and the other holders have unlocked or had a second to stop.
 //   - At 85% of the reserve, the node stops waiting for its vote to move. "Changes of voters" in
 //     docs/reference/nodes.md says what happens then, and how long it waits without a deadline.
 package leaveplan
