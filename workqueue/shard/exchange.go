@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/callctx"
 )
 
 // interruptWait is how long a handler whose context has ended can still use its connection, for example
@@ -50,7 +52,7 @@ type exchange struct {
 func (x *exchange) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	c := x.call
 	x.w, x.deadlines = w, hasDeadlines(w)
-	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), shardKey{}, c.shard))
+	ctx, cancel := context.WithCancelCause(callctx.WithOwner(context.WithValue(r.Context(), shardKey{}, c.shard), c.ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(c.ctx, func() { cancel(context.Cause(c.ctx)) })()
 	r = r.WithContext(ctx)
