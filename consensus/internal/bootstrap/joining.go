@@ -1,6 +1,8 @@
 package bootstrap
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/transport"
 )
 
 // StoredCluster returns the cluster that a directory belongs to, as [config.Announcement].Cluster
@@ -53,6 +56,7 @@ func clusterToJoin(peers []config.Peer, seeds []netip.AddrPort) []config.Peer {
 // bootstrapHold keeps a node from bootstrapping a second cluster beside one that exists.
 type bootstrapHold struct {
 	silentSince time.Time // since when some peer has announced nothing; zero if all have
+	warned      bool      // errLockedOut has been logged
 }
 
 // reason returns why no cluster may be bootstrapped now, or nil.
@@ -92,7 +96,28 @@ func (f *Bootstrapper) refusal() error {
 	if f.Genesis() != nil { // the answer tells the proposer of the decision
 		return nil
 	}
-	return clusterInSight(f.withoutOrphans(f.cfg.Roster.Peers()))
+	return cmp.Or(f.lockedOut(), clusterInSight(f.withoutOrphans(f.cfg.Roster.Peers())))
+}
+
+// lockedOut returns an error if a peer has refused this node's build. That peer belongs to a cluster, although
+// gossip cannot show it. The error lasts until a restart, because silence does not prove that the cluster has ended.
+// The node may still join a cluster that accepts it.
+func (f *Bootstrapper) lockedOut() error {
+	if f.cfg.Transport.TooOld() == nil {
+		return nil
+	}
+	return errLockedOut
+}
+
+var errLockedOut = errors.New("a cluster has refused this node because its build is too old, so it bootstraps no other: " +
+	"upgrade it, or restart it if that cluster has stopped for good or is not the one to join")
+
+// noteObjection keeps it for Why if a peer has answered a proposal with errLockedOut. It delays nothing.
+func (f *Bootstrapper) noteObjection(peer string, err error) {
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Message == errLockedOut.Error() {
+		why := fmt.Errorf("%s takes no part in the bootstrap, and says: %w", peer, errLockedOut)
+		f.objection.Store(&delay{why, time.Now().Add(callHold)})
+	}
 }
 
 // callHold is how long a call from a member of a cluster holds the bootstrap. It outlasts a round of gossip's
