@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -98,6 +99,26 @@ func TestLocksOvertakeWrites(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Slow commits let the leader's window take longest.
+func TestLocksOvertakeWritesWhileCommitsAreUnsteady(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cluster, nodes := slowCluster(t)
+		cluster.SetLinks(slowLink)
+		var turns sync.WaitGroup
+		t.Cleanup(turns.Wait)
+		turns.Go(func() {
+			for r := rand.New(rand.NewPCG(1, 2)); t.Context().Err() == nil; {
+				turn := time.Duration(20+r.IntN(80)) * time.Millisecond
+				cluster.Pause(cluster.Index(nodes["leader"].Name()), turn)
+				time.Sleep(turn + time.Millisecond)
+			}
+		})
+		lockBeside(t, nodes["follower"], func() { putAll(t, nodes["leader"], 24<<10) })
+	})
 }
 
 func TestLocksOvertakeLargeAnswersAndWatchEvents(t *testing.T) {

@@ -110,3 +110,18 @@ func TestImpatientSubmitsDoNotSlowDownPatientOnesWhileCommitsAreUnsteady(t *test
 		require.Greater(t, share, 0.95)
 	})
 }
+
+// The abandoned submits fill all the room of their queue, and their answers are lost with the leader.
+func TestAbandonedSubmitsFreeTheirRoomWhenTheLeaderIsLost(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newWebCluster(t, nearby)
+		submit := submitBytes(t, c.client, "q", 10)
+		require.NoError(t, submit(t.Context(), 0))
+
+		c.Isolate(c.leader)
+		arrivals(t.Context(), 600, 10_000, func(ctx context.Context, i int) { _ = disconnecting(5*time.Millisecond, submit)(ctx, i) })
+		require.NoError(t, disconnecting(10*time.Second, submit)(t.Context(), 0))
+	})
+}

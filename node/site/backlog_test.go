@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/transport/memnet"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestALockInAnotherSiteOutlastsBulkDataInBothDirections(t *testing.T) {
@@ -132,6 +133,29 @@ func TestWritesToASiteRecoverFromALostQuorumWhileTheyKeepArriving(t *testing.T) 
 		for i := range errs {
 			time.Sleep(time.Second / rate)
 			wg.Go(func() { errs[i] = errOf(store.Put(within(t, time.Second), "k", value)) })
+		}
+		wg.Wait()
+		require.NoError(t, cmp.Or(errs[rate*recovered:]...))
+	})
+}
+
+func TestCallsToASiteWithATightDeadlineRecoverFromAStall(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, remote := pair(f, sitetest.Everything)
+		f.SetRoundTrip(fra.Cluster, nyc.Cluster, 80*time.Millisecond)
+		q := must(workqueue.Open[int](remote, "q", workqueue.Config{}))(t)
+		must(q.Submit(t.Context(), 0))(t)
+		time.AfterFunc(time.Second, func() { f.SetRoundTrip(fra.Cluster, nyc.Cluster, 500*time.Millisecond) })
+		time.AfterFunc(1300*time.Millisecond, func() { f.SetRoundTrip(fra.Cluster, nyc.Cluster, 80*time.Millisecond) })
+
+		const rate, recovered = 200, 7
+		errs := make([]error, rate*(recovered+1))
+		var wg sync.WaitGroup
+		for i := range errs {
+			time.Sleep(time.Second / rate)
+			wg.Go(func() { errs[i] = errOf(q.Submit(within(t, 158*time.Millisecond), i)) })
 		}
 		wg.Wait()
 		require.NoError(t, cmp.Or(errs[rate*recovered:]...))

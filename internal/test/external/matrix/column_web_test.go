@@ -32,7 +32,7 @@ const (
 	// Requests arrive in bursts, because those that share packets and commits cost far less to run.
 	burstInterval = 250 * time.Millisecond
 
-	webDelay  = 10 * time.Millisecond // of each link, one way
+	webDelay  = 20 * time.Millisecond // of each link, one way
 	webPrefix = "app/web/"
 )
 
@@ -57,15 +57,16 @@ var webLoads = []webLoad{
 	},
 }
 
-func init() { column(condition{name: "web_traffic", run: serveWebTraffic}) }
+func init() { column(condition{name: "web_traffic", allVote: true, run: serveWebTraffic}) }
 
-// serveWebTraffic makes the application nodes serve requests beside the workload, and stalls the
-// cluster meanwhile. Half of the workload's own steps are abandoned too.
+// serveWebTraffic makes the application nodes serve requests beside the workload, while commits are
+// unsteady. The cluster stalls once, and then has another leader. Half of the workload's own steps are abandoned too.
 //
 // The requests arrive at a fixed rate, and between 0.1% and 50% of them are abandoned. None may be refused, those
 // whose client stays must succeed from recoveredAt on, and none of their locks may be left.
 func serveWebTraffic(c *cell) {
 	c.startAll()
+	c.lead(c.a)
 	c.addNames(2)
 	c.warmUp()
 	c.network.SetAll(memnet.Rule{Delay: webDelay})
@@ -83,14 +84,32 @@ func serveWebTraffic(c *cell) {
 		random := rand.New(rand.NewPCG(*webSeed, uint64(i)))
 		wg.Go(func() { services[load.app%len(services)].serve(load, random) })
 	}
+	wg.Go(func() { workInTurns(c, trafficEnds, c.a, c.core) })
 	elapse(stallBegins)
+	c.network.Hold(c.a.addr(), stallEnds-stallBegins)
 	c.network.Hold(c.core.addr(), stallEnds-stallBegins)
+	c.stalled.Store(true)
+	elapse(stallEnds - stallBegins)
+	c.lead(c.core)
+	c.stalled.Store(false)
 	wg.Wait()
 	c.abandoning.Store(false)
 
 	err := poll(time.Now().Add(5*time.Second), func() error { return allFree(c.ctx(), c.core.node, webPrefix) })
 	c.check("abandoned", err == nil, "%v", err)
 	c.network.SetAll(fastLink)
+}
+
+// workInTurns lets hosts send and receive only every 20 to 100 ms, as with a busy disk or a CPU quota.
+func workInTurns(c *cell, length time.Duration, hosts ...*host) {
+	random := rand.New(rand.NewPCG(*webSeed, uint64(len(webLoads))))
+	for end := time.Now().Add(length); time.Now().Before(end); {
+		turn := time.Duration(20+random.IntN(80)) * time.Millisecond
+		for _, h := range hosts {
+			c.network.Hold(h.addr(), turn)
+		}
+		elapse(turn + time.Millisecond)
+	}
 }
 
 // allFree returns an error if a lock with the prefix is held or awaited.
@@ -205,7 +224,7 @@ func (s *webService) mixed(ctx context.Context, i int) error {
 		return errOf(s.backend.Counter(s.prefix+"hits").Add(ctx, 1))
 	default:
 		// All nodes use the same few locks, so that waiters are abandoned as well as holders.
-		mutex := s.backend.Mutex(fmt.Sprint(webPrefix, "lock/", i%7))
+		mutex := s.backend.Mutex(fmt.Sprint(webPrefix, "lock/", i%23))
 		return mutex.Do(ctx, func(context.Context, *lock.Hold) error { return nil })
 	}
 }

@@ -41,6 +41,7 @@
 //	version_N, upgrade_from_N   The current code runs an older cluster version, and upgrades.
 //	slow_link                   Bulk writes saturate a link of 100 kB/s.
 //	late_nodes                  Every node, and then each follower, waits 300 ms for a processor.
-//	web_traffic                 Requests keep arriving through a stall of 3 s. Some are abandoned, as are half of the steps.
+//	web_traffic                 Requests keep arriving through a stall of 3 s and a change of leader, at a round trip
+//	                            of 40 ms and with unsteady commits. Some are abandoned, as are half of the steps.
 //	clock_forward, clock_back   The clock moves by 20 minutes while all nodes are down.
 package matrix

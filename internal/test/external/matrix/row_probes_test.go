@@ -45,11 +45,12 @@ func useProbes(string) program {
 				c.check("live", w.Code == http.StatusOK || p.stopping(), "%s: %s", path, w.Body)
 				c.check("scrape", time.Since(began) <= limit, "%s took %v", path, time.Since(began))
 			}
+			stalled := c.stalled.Load()
 			w := get("/readyz")
 			if abandoned(ctx) {
 				return ctx.Err()
 			}
-			noQuorum := strings.Contains(w.Body.String(), "no quorum")
+			noQuorum := stalled || c.stalled.Load() || strings.Contains(w.Body.String(), "no quorum")
 			c.check("ready", w.Code == http.StatusOK || noQuorum || c.mayRepeat() || p.stopping(), "%s: %s", p.Name(), w.Body)
 			return want(w.Code == http.StatusOK, "%s", w.Body)
 		}, nil

@@ -21,6 +21,7 @@ type verdict struct {
 	disturbed  atomic.Bool  // transient faults delay commits and watches by seconds
 	evicting   atomic.Bool  // the cluster forgets idle names to make room for accepted work
 	abandoning atomic.Bool  // the contexts of steps end at random moments
+	stalled    atomic.Bool  // most voters are cut off, for less than a lease
 
 	mu           sync.Mutex
 	broken       map[string]string // the first evidence for each promise
