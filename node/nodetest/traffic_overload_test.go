@@ -87,7 +87,7 @@ func TestOverloadStarvesNobodyAndKeepsReleasesBehindTheirWrites(t *testing.T) {
 	})
 }
 
-// Abandoned calls make a gate shorten its window. That must not cost the rate of the other callers where
+// Abandoned calls can make a gate cut what is in flight. That must not cost the rate of the other callers where
 // answers are slow for another reason.
 func TestAbandonedCallsDoNotSlowDownOthersOnASlowPath(t *testing.T) {
 	testsize.Large(t)

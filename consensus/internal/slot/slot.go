@@ -2,7 +2,7 @@
 //
 // Callers are served in the order of their arrival for as long as they wait for their results. Under
 // overload that order serves nobody, because each caller has used up its time when its turn comes. A
-// slot then skips the callers that are about to leave, by the rules of [flow.Gate].
+// slot then serves the newest caller first, by the rules of [flow.Gate].
 package slot
 
 import (
