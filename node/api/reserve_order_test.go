@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -30,6 +31,7 @@ func TestWaitingWorkersAreServedInOrder(t *testing.T) {
 				for i, next := range waiting {
 					submitInt(t, q)
 					time.Sleep(time.Second)
+					synctest.Wait()
 					require.Len(t, next, 1, "worker %d", i)
 					c.ok("FinishTask", `{"reservation":%q}`, (<-next).get("task.reservation"))
 				}

@@ -176,9 +176,9 @@ func (l *link) ended(k *call, answered bool) {
 	case l.endsCancelled:
 		g.Abandon(k.made.Sub(b.epoch), now)
 		b.abandoned[k.id], k.late = k, outcome.ExpectLate(k.err)
-	default:
+	default: // no answer may come, and one would have taken at least until now
 		g.Abandon(k.made.Sub(b.epoch), now)
-		g.Drop(k.parcel, now)
+		g.Done(k.parcel, false, now)
 	}
 	l.wake()
 }
