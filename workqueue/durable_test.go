@@ -294,7 +294,7 @@ func TestWithoutAQuorumSubmitSaysThatNothingHappened(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrNoQuorum)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 
-		// While the cluster is silent, submits share no command, so each caller knows its outcome.
+		// Two share a command: who gives up first cannot know, and can ask.
 		slow, stop := context.WithTimeout(t.Context(), 10*time.Second)
 		defer stop()
 		alone := make(chan error, wantFlights)
@@ -315,12 +315,14 @@ func TestWithoutAQuorumSubmitSaysThatNothingHappened(t *testing.T) {
 		w.set(func() { w.noQuorum = false })
 		wg.Wait()
 		require.NoError(t, patient)
-		require.ErrorIs(t, hasty, consensus.ErrNoQuorum)
-		require.NotErrorIs(t, hasty, consensus.ErrUnknown)
+		require.ErrorIs(t, hasty, consensus.ErrUnknown)
 		require.ErrorIs(t, hasty, context.DeadlineExceeded)
+		id, err := consensus.Retry[TaskID](t.Context(), hasty)
+		require.NoError(t, err)
+		require.NotEmpty(t, id)
 		st, err := q.Stats(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, 1, st.Ready, "only the patient one")
+		require.Equal(t, 2, st.Ready, "the second and the third, and no copy")
 	})
 }
 
