@@ -23,7 +23,7 @@
 //
 // The next candidate leads:
 //
-//   - at once, when the leader resigns, its job returns, or its node leaves;
+//   - at once, when the leader resigns or its job returns, and when its node leaves and it has stopped;
 //   - after a Transfer, when the leader has resigned or its lease has ended;
 //   - after a crash or a partition, when the leader's session has expired. That takes 1.1 times its TTL,
 //     which is 11 s by default, plus any time without a Raft leader and a second for each change of it.

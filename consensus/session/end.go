@@ -226,6 +226,7 @@ func (s *Session) leaveAfter(ctx context.Context, told map[uint64]Holder) error 
 // one of them may call it only with a ctx that ends. If ctx ends before the cluster has
 // answered, Close returns an error and continues in the background. The session
 // is no longer renewed then, so it expires if a function does not return. Close may be called again.
+// Close does not wait for other holders, so stop their work first, as before an Unlock.
 // Closing a session that has expired, or that an operator or a restore has ended, does not skip its lock delays.
 func (s *Session) Close(ctx context.Context) error {
 	if s.missing() {

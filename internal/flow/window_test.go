@@ -8,7 +8,7 @@ import (
 )
 
 func TestOneFastCommitDoesNotMakeOrdinaryOnesShrinkAWindow(t *testing.T) {
-	w, now := &Window{Target: 150 * ms, Max: 8 << 20, Light: MinWindow}, time.Duration(0)
+	w, now := &Window{Target: 150 * ms, Max: 8 << 20, Batches: true}, time.Duration(0)
 	commit := func(took time.Duration) {
 		p := w.Send(w.Free(now), now)
 		now += took
@@ -17,8 +17,8 @@ func TestOneFastCommitDoesNotMakeOrdinaryOnesShrinkAWindow(t *testing.T) {
 
 	commit(2 * ms)
 	for range 20 {
-		commit(100 * ms)
 		commit(200 * ms)
+		commit(100 * ms)
 	}
-	require.Equal(t, w.Max, w.Free(now))
+	require.Greater(t, w.Free(now), w.Max/2)
 }

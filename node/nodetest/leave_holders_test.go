@@ -169,6 +169,17 @@ func TestAHolderKeepsItsSecondWhenItsNodeHasNoTimeToWait(t *testing.T) {
 	}
 }
 
+func TestLeaveWithAnEndedContextHandsOverALockThatIsNeverUnlocked(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := voterAndMember(t, new(logtest.Buffer))
+		require.NoError(t, errorOf(c.Node(1).Mutex("m").Lock(t.Context())))
+
+		require.Error(t, c.Node(1).Leave(leaveBudget(t, 0)))
+		require.NoError(t, errorOf(c.Node(0).Mutex("m").TryLock(t.Context())))
+	})
+}
+
 // Leave releases unused holds early if a handler overstays, here half a second after their holders were told.
 func TestAHolderKeepsItsSecondBesideAHandlerThatOverstays(t *testing.T) {
 	t.Parallel()

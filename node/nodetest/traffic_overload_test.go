@@ -63,6 +63,45 @@ func TestOverloadCostsOnlyTheExcess(t *testing.T) {
 	}
 }
 
+// Other limits keep the delay of these calls below half a second.
+func TestOverloadWithShortDeadlinesCostsOnlyTheExcess(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const size = 150
+		c := newWebCluster(t, nearby)
+		submit := disconnecting(250*time.Millisecond, submitBytes(t, c.follower, "q", size))
+		c.SetLinks(slim)
+
+		capacity := float64(slim.Rate) / (size + 15)
+		require.Greater(t, goodput(t.Context(), 1.3*capacity, submit)/capacity, 0.5)
+	})
+}
+
+// Each command of these submits takes 100 ms to send, which is no jitter and must not make room for more.
+func TestALockPassesAFloodOfSubmitsThatBeganWithAStall(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newWebCluster(t, memnet.Rule{Delay: time.Millisecond, Rate: 1_250_000})
+		submit := submitBytes(t, c.Node(c.leader), "q", 2000)
+		c.stall(200 * time.Millisecond)
+		require.NoError(t, submit(t.Context(), 0))
+
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		flood.Go(func() { patientRate(t, 300, submit) })
+		time.Sleep(2 * time.Second)
+
+		const locks = 10
+		began := time.Now()
+		for i := range locks {
+			require.NoError(t, lockOneOf(c.client, 1)(t.Context(), i))
+		}
+		require.Less(t, time.Since(began)/locks, 270*time.Millisecond)
+	})
+}
+
 func TestOverloadStarvesNobodyAndKeepsReleasesBehindTheirWrites(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()

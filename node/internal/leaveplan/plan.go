@@ -28,8 +28,9 @@ const (
 	// maxReserve is the most that Leave keeps of its ctx for the stages after Interrupt.
 	maxReserve = 10 * time.Second
 
-	// CancelGrace is how long Leave goes on after its ctx was cancelled.
-	CancelGrace = time.Second
+	// CancelGrace is how long Leave goes on after its ctx was cancelled. Holders have a second to stop
+	// before GiveUp.
+	CancelGrace = 2 * time.Second
 
 	// defaultGrace is how long functions under Do may go on if Leave has no deadline. Some of them
 	// return only when they are told to.

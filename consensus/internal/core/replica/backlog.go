@@ -27,7 +27,7 @@ type proposed struct {
 }
 
 func newBacklog(election uint64) backlog {
-	return backlog{window: flow.Window{Target: max(time.Duration(election/2), minBacklogTime), Max: maxBacklogBytes, Light: flow.MinWindow}}
+	return backlog{window: flow.Window{Target: max(time.Duration(election/2), minBacklogTime), Max: maxBacklogBytes, Batches: true}}
 }
 
 // arrive takes note of the proposals that are applied.
