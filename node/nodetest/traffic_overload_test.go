@@ -63,18 +63,18 @@ func TestOverloadCostsOnlyTheExcess(t *testing.T) {
 	}
 }
 
-// Other limits keep the delay of these calls below half a second.
+// The link skips the abandoned calls that it has not written yet, which keeps the delay below half a second.
 func TestOverloadWithShortDeadlinesCostsOnlyTheExcess(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const size = 150
+		const size, rate = 20_000, 1_250_000
 		c := newWebCluster(t, nearby)
-		submit := disconnecting(250*time.Millisecond, submitBytes(t, c.follower, "q", size))
-		c.SetLinks(slim)
+		put := disconnecting(250*time.Millisecond, putBytes(c.follower, size))
+		c.SetLinks(memnet.Rule{Delay: time.Millisecond, Rate: rate})
 
-		capacity := float64(slim.Rate) / (size + 15)
-		require.Greater(t, goodput(t.Context(), 1.3*capacity, submit)/capacity, 0.5)
+		const capacity = float64(rate) / size
+		require.Greater(t, goodput(t.Context(), 1.5*capacity, put)/capacity, 0.6)
 	})
 }
 
