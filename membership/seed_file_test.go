@@ -41,8 +41,7 @@ func TestSeedFilesAreReadAsTheyAreSaved(t *testing.T) {
 		"[\n  \"" + a + "\",\n  \"" + b + "\"\n]",
 	} {
 		for _, content := range []string{
-			text, inUTF16(binary.LittleEndian, text), inUTF16(binary.BigEndian, text),
-			inUTF16(binary.LittleEndian, "\ufeff"+text), inUTF16(binary.BigEndian, "\ufeff"+text),
+			text, inUTF16(binary.LittleEndian, "\ufeff"+text), inUTF16(binary.BigEndian, "\ufeff"+text),
 		} {
 			got, err := ask(t, file(seedFile(t, content)))
 			require.NoError(t, err, "%q", content)
@@ -93,7 +92,7 @@ func TestAnUnusableSeedIsLoggedOnceWithItsFileAndLine(t *testing.T) {
 	require.Equal(t, addrs("10.0.0.1:1", "10.0.0.7:7"), sources[0].last)
 	require.Empty(t, round())
 
-	for content, want := range map[string]string{"# none\n": "names no seeds", inUTF16(binary.LittleEndian, "\ufeff#\n") + "10.0.0.1:1\n10.0.0.2:2\n": "line 2 is not valid UTF-16"} {
+	for content, want := range map[string]string{"# none\n": "names no seeds", inUTF16(binary.LittleEndian, "\ufeff#\n") + "10.0.0.1:1\n10.0.0.2:2\n": "line 2: ", inUTF16(binary.BigEndian, "10.0.0.1:1"): "save it as UTF-8"} {
 		require.NoError(t, os.WriteFile(path, []byte("10.0.0.1:1"), 0o600))
 		require.Empty(t, round())
 		require.NoError(t, l.SeedError())

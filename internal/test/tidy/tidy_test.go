@@ -35,6 +35,7 @@ var homes = map[string][]string{
 	"golang.org/x/crypto":               {"transport"},
 	"golang.org/x/net":                  {"transport", "membership"},
 	"golang.org/x/sys":                  {"transport", "internal/vfs", "internal/suspend", "node/internal/archive/spool", "workqueue/progress", "node/cmd/clatter"},
+	"golang.org/x/text":                 {"internal/textfile"},
 	"github.com/miekg/dns":              {"node/service/dns"},
 	"go.yaml.in/yaml/v3":                {"node/internal/conffile"},
 	"github.com/spf13/cobra":            {"node/cmd/clatter"},
