@@ -12,7 +12,7 @@ import (
 // The first byte of the messages that members send each other. Unknown ones are ignored.
 const (
 	msgFarewell = 1 // followed by name#boot of the sender
-	msgAlarm    = 2 // see encodeAlarms; the first release neither sends nor reads it
+	msgAlarm    = 2 // see encodeAlarms
 )
 
 // gossip is what memberlist calls. All of it runs under memberlist's node lock: none of it may

@@ -12,7 +12,7 @@ import (
 const (
 	// methodListing asks a member for its roster. The request is empty, or the CRC-32 of the last
 	// answer: then the member waits up to listingWait for a change, and answers nothing if there
-	// is none. The first release does not have the method.
+	// is none.
 	methodListing = "members/listing"
 	listingWait   = time.Second
 )

@@ -30,7 +30,6 @@ const votersTag = 2
 //	u8 versionsTag | u8 build level | u8 cluster version | uvarint finalize after, ns in two's complement |
 //	u8 votersTag | u8 voters
 //
-// The first release neither writes nor reads the last two lines.
 // Integers are big-endian, a string is a uvarint length and its bytes.
 type meta struct {
 	note    Note

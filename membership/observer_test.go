@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"time"
@@ -9,49 +8,34 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func observing(c *nodeConfig) { c.observe = true }
 
-// withoutListing makes nodes answer observers as the first release does.
-func withoutListing(nodes ...*testNode) {
-	for _, n := range nodes {
-		n.net.Answer(methodListing, func(context.Context, transport.Peer, []byte) ([]byte, error) {
-			return nil, &transport.RemoteError{Code: transport.NotFound, Message: "no such method"}
-		})
-	}
-}
-
 func TestAnObserverFollowsTheMembersAndIsNeverOne(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
-	for name, prepare := range map[string]func(...*testNode){"current": func(...*testNode) {}, "first release": withoutListing} {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, mem *memnet.Net) {
-				nodes := group(t, mem, 4, seedsOf(1))
-				prepare(nodes...)
-				o := bring(t, mem, 9, []string{ip(8), ip(0)}, observing)
-				require.True(t, o.sees("n00", "n01", "n02", "n03"), "the list is complete when Observe returns")
+	inBubble(t, func(t *testing.T, mem *memnet.Net) {
+		nodes := group(t, mem, 4, seedsOf(1))
+		o := bring(t, mem, 9, []string{ip(8), ip(0)}, observing)
+		require.True(t, o.sees("n00", "n01", "n02", "n03"), "the list is complete when Observe returns")
 
-				require.NoError(t, nodes[3].Leave(t.Context()))
-				eventually(t, 5*time.Second, func() bool { return slices.Contains(o.kinds("n03"), Left) }, "a leave is seen")
-				nodes[0].crash() // the only seed that answers
-				eventually(t, 30*time.Second, func() bool { return slices.Contains(o.kinds("n00"), Failed) }, "a failure is seen")
-				require.True(t, o.sees("n01", "n02"))
-				require.Equal(t, []Kind{Joined}, o.kinds("n01"))
-				requireAlternation(t, o)
+		require.NoError(t, nodes[3].Leave(t.Context()))
+		eventually(t, 5*time.Second, func() bool { return slices.Contains(o.kinds("n03"), Left) }, "a leave is seen")
+		nodes[0].crash() // the only seed that answers
+		eventually(t, 30*time.Second, func() bool { return slices.Contains(o.kinds("n00"), Failed) }, "a failure is seen")
+		require.True(t, o.sees("n01", "n02"))
+		require.Equal(t, []Kind{Joined}, o.kinds("n01"))
+		requireAlternation(t, o)
 
-				o.crash()
-				time.Sleep(20 * time.Second)
-				for _, n := range nodes {
-					require.Empty(t, n.kinds(o.cfg.name))
-				}
-				stopAll(nodes[1:]...)
-			})
-		})
-	}
+		o.crash()
+		time.Sleep(20 * time.Second)
+		for _, n := range nodes {
+			require.Empty(t, n.kinds(o.cfg.name))
+		}
+		stopAll(nodes[1:]...)
+	})
 }
 
 func TestAnObserverListsMembersThatFailedLongBefore(t *testing.T) {

@@ -82,7 +82,7 @@ type Config struct {
 	// Logger receives what no caller is told; default slog.Default().
 	Logger *slog.Logger
 
-	hiddenRole `yaml:"-"`
+	hiddenRole
 }
 
 // Peer is another node as its certificate and its Hello name it.

@@ -85,8 +85,8 @@ func (l *link) renewTrust() {
 }
 
 // ExplainRefusal asks the node at addr, whose handshake has ended in [ErrIdentity], what differs. It
-// returns a sentence about that node without its subject, or "" if there is no answer, as from a node
-// of build level 1. Only a holder of one of that node's secrets learns anything from the exchange.
+// returns a sentence about that node without its subject, or "" if there is no answer. Only a holder of one of that
+// node's secrets learns anything from the exchange.
 func (t *Transport) ExplainRefusal(ctx context.Context, addr netip.AddrPort) string {
 	ctx, cancel := context.WithTimeout(ctx, lag.Stretch(t, dialTimeout))
 	defer cancel()

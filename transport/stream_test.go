@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -233,7 +234,7 @@ func (m *member) send(t *testing.T, b []byte) *quic.Stream {
 
 // helloOf is what an honest node called evil would say.
 func helloOf(t *testing.T, change func(*hello)) []byte {
-	h := hello{Oldest: 1, Newest: 1, Name: "evil", Boot: 1, Addr: "10.0.0.66:1"}
+	h := hello{Oldest: 1, Newest: version.Newest, Name: "evil", Boot: 1, Addr: "10.0.0.66:1"}
 	change(&h)
 	body, err := marshal(&h)
 	require.NoError(t, err)

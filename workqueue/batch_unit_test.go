@@ -12,16 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 )
-
-func useNewestRules(w *world) {
-	w.set(func() {
-		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Newest})})
-	})
-}
 
 func TestANodeWithASlowBatchLeavesLaterTasksToOthers(t *testing.T) {
 	t.Parallel()
@@ -98,7 +90,6 @@ func TestTasksThatHaveLostTwoWorkersDoNotWaitForABatch(t *testing.T) {
 func TestABatchStartsBeforeTheDeadlineOfItsTasks(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		useNewestRules(w)
 		var calls atomic.Int32
 		q, stop := serveBatches(t, nodes[0], Config{Mode: mode}, Batch{Wait: time.Hour}, Workers{}, func(context.Context, []*BatchTask[load]) error { calls.Add(1); return nil })
 		defer stop()
@@ -184,7 +175,6 @@ func TestAGroupEndsWhenItsHungMemberIsCancelled(t *testing.T) {
 	for _, opts := range [][]TaskOption{nil, {OrderKey("k")}} {
 		for _, batches := range []bool{false, true} {
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-				useNewestRules(w)
 				release := make(chan struct{})
 				run := func(task *Task[load]) error {
 					if task.Payload.N == 1 {

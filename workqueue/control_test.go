@@ -81,7 +81,7 @@ func TestDeadTasksAreListedRedrivenAndPurged(t *testing.T) {
 		x := dead[0]
 		require.Equal(t, TaskInfo{
 			ID: ids[10], Queue: "jobs", State: "dead", Attempts: 1, Node: saw.where[10], Err: "no such file", Priority: 3, OrderKey: "a",
-			Submitted: x.Submitted, payload: x.payload,
+			Submitted: x.Submitted, Started: x.Started, Finished: x.Finished, Failures: x.Failures, payload: x.payload,
 		}, x)
 		var what load
 		require.NoError(t, x.Payload(&what))
@@ -198,7 +198,7 @@ func TestAPurgeThatIsHalfDoneDoesNotSayThatNothingHappened(t *testing.T) {
 		defer cancel()
 		n, err := q.Purge(ctx, Filter{States: []string{"ready"}})
 		cut(false)
-		require.Equal(t, 10_000, n)
+		require.Equal(t, 500, n)
 		require.NotErrorIs(t, err, consensus.ErrNoQuorum)
 		n, err = consensus.Retry[int](t.Context(), err)
 		require.NoError(t, err)

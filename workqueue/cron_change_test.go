@@ -14,16 +14,8 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/cron"
 )
-
-// finalizeForSchedules raises the cluster version to the one that records definitions.
-func finalizeForSchedules(w *world) {
-	w.set(func() {
-		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Second})})
-	})
-}
 
 // runReport registers a schedule whose payloads are the label and the tick's minute and second.
 func runReport(t *testing.T, n *node, label string, s Schedule, c CatchUp, opts ...TaskOption) *Queue[string] {
@@ -60,7 +52,6 @@ func TestAfterAChangeOnlyTicksThatWereDueAreCaughtUp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-				finalizeForSchedules(w)
 				runReport(t, nodes[0], "", c.from, RunAll)
 				nodes[0].kill()
 				pass(65 * s)
@@ -74,7 +65,6 @@ func TestAfterAChangeOnlyTicksThatWereDueAreCaughtUp(t *testing.T) {
 
 func TestTheLatestDefinitionRunsUntilItsNodesAreGone(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		q := runReport(t, nodes[0], "old ", Every(10*time.Second), RunAll)
 		pass(12 * time.Second)
 		runReport(t, nodes[1], "new ", Every(15*time.Second), RunAll)
@@ -95,7 +85,6 @@ func TestTheLatestDefinitionRunsUntilItsNodesAreGone(t *testing.T) {
 
 func TestANodeThatStoodByRunsItsDefinitionWhenThatIsRegisteredAgain(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		q := runReport(t, nodes[0], "old ", Every(10*time.Second), RunAll)
 		runReport(t, nodes[1], "new ", Every(15*time.Second), RunAll)
 		pass(22 * time.Second)
@@ -110,7 +99,6 @@ func TestANodeThatStoodByRunsItsDefinitionWhenThatIsRegisteredAgain(t *testing.T
 
 func TestALaterDefinitionComesBackAfterItsNodeWasTakenForDead(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		q := runReport(t, nodes[0], "old ", Every(10*time.Second), RunAll)
 		runReport(t, nodes[1], "new ", Every(25*time.Second), RunAll)
 		w.bury(nodes[1])
@@ -124,7 +112,6 @@ func TestALaterDefinitionComesBackAfterItsNodeWasTakenForDead(t *testing.T) {
 func TestNewOptionsAndPayloadsOfAScheduleTakeEffect(t *testing.T) {
 	for priority := range 2 {
 		bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-			finalizeForSchedules(w)
 			q := runReport(t, nodes[0], "old ", Every(10*time.Second), RunAll)
 			pass(12 * time.Second)
 			runReport(t, nodes[1], "new ", Every(10*time.Second), RunAll, Priority(priority))
@@ -140,7 +127,6 @@ func TestNewOptionsAndPayloadsOfAScheduleTakeEffect(t *testing.T) {
 
 func TestARemovedDefinitionDoesNotReturnWithItsName(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		q := runReport(t, nodes[0], "old ", Every(10*time.Second), RunAll)
 		remover := runReport(t, nodes[1], "old ", Every(10*time.Second), RunAll)
 		require.NoError(t, remover.RemoveCron(t.Context(), "report"))
@@ -158,7 +144,6 @@ func TestAScheduleOfVersion1GoesOnAndCanBeChangedAfterTheUpgrade(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 		q := runReport(t, nodes[0], "a ", Every(10*time.Second), RunAll)
 		pass(12 * time.Second)
-		finalizeForSchedules(w)
 		pass(10 * time.Second)
 		runReport(t, nodes[1], "b ", Every(10*time.Second), RunAll)
 		nodes[1].kill()
@@ -171,21 +156,16 @@ func TestAScheduleOfVersion1GoesOnAndCanBeChangedAfterTheUpgrade(t *testing.T) {
 
 func TestALastTickInTheFutureIsReportedAndRecovers(t *testing.T) {
 	for _, c := range []struct {
-		ahead     time.Duration
-		finalized bool
-		want      []string
+		ahead time.Duration
+		want  []string
 	}{
-		{24 * time.Hour, true, []string{"00:10", "00:30", "00:40"}},
-		{20 * time.Second, true, []string{"00:30", "00:40"}}, // no tick runs twice
-		{24 * time.Hour, false, []string{"00:10"}},
+		{24 * time.Hour, []string{"00:10", "00:30", "00:40"}},
+		{20 * time.Second, []string{"00:30", "00:40"}}, // no tick runs twice
 	} {
-		t.Run(fmt.Sprint(c.ahead, c.finalized), func(t *testing.T) {
+		t.Run(fmt.Sprint(c.ahead), func(t *testing.T) {
 			var log logtest.Buffer
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 				nodes[0].env.Log = slog.New(slog.NewTextHandler(&log, nil))
-				if c.finalized {
-					finalizeForSchedules(w)
-				}
 				w.set(func() { w.skew = c.ahead })
 				q := runReport(t, nodes[0], "", Every(10*time.Second), RunAll)
 				pass(12 * time.Second)
@@ -200,7 +180,6 @@ func TestALastTickInTheFutureIsReportedAndRecovers(t *testing.T) {
 
 func TestALeaderWhoseClockIsBehindRepeatsNoTick(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		q := runReport(t, nodes[0], "", Every(10*time.Second), RunAll)
 		pass(12 * time.Second)
 		w.set(func() { w.skew = -time.Hour })
@@ -212,25 +191,20 @@ func TestALeaderWhoseClockIsBehindRepeatsNoTick(t *testing.T) {
 }
 
 func TestATickThatHasExpiredIsNotRun(t *testing.T) {
-	for _, finalized := range []bool{false, true} {
-		bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-			if finalized {
-				finalizeForSchedules(w)
-			}
-			runReport(t, nodes[0], "", Every(10*time.Second), RunAll, ExpireAfter(15*time.Second))
-			nodes[0].kill()
-			pass(42 * time.Second)
-			q := runReport(t, nodes[1], "", Every(10*time.Second), RunAll, ExpireAfter(15*time.Second))
-			pass(5 * time.Second)
-			var states []string
-			for x, err := range q.List(t.Context(), Filter{}) {
-				require.NoError(t, err)
-				states = append(states, x.State)
-			}
-			require.Equal(t, []string{"00:30", "00:40"}, ticks(t, q))
-			require.Equal(t, []string{"dead", "ready"}, states, "the time counts from the tick")
-		})
-	}
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		runReport(t, nodes[0], "", Every(10*time.Second), RunAll, ExpireAfter(15*time.Second))
+		nodes[0].kill()
+		pass(42 * time.Second)
+		q := runReport(t, nodes[1], "", Every(10*time.Second), RunAll, ExpireAfter(15*time.Second))
+		pass(5 * time.Second)
+		var states []string
+		for x, err := range q.List(t.Context(), Filter{}) {
+			require.NoError(t, err)
+			states = append(states, x.State)
+		}
+		require.Equal(t, []string{"00:30", "00:40"}, ticks(t, q))
+		require.Equal(t, []string{"dead", "ready"}, states, "the time counts from the tick")
+	})
 }
 
 func TestExpireAfterCountsFromWhenATaskIsDue(t *testing.T) {
@@ -269,7 +243,6 @@ func (l statsCounter) Query(ctx context.Context, q *command.Query) (command.Resu
 // Otherwise the cost of a common tick would grow with the square of the number of schedules.
 func TestATickDoesNotReadTheOtherSchedules(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		var q *Queue[string]
 		var queries atomic.Int32
 		for _, n := range nodes {
@@ -281,31 +254,6 @@ func TestATickDoesNotReadTheOtherSchedules(t *testing.T) {
 		pass(10 * time.Second)
 		require.Zero(t, queries.Load())
 		require.Equal(t, []string{"00:05", "00:10", "00:15", "00:20"}, ticks(t, q))
-	})
-}
-
-// withoutScheduleQuery answers as a voter of the first release does.
-type withoutScheduleQuery struct{ Ledger }
-
-func (l withoutScheduleQuery) Query(ctx context.Context, q *command.Query) (command.Result, error) {
-	if q.Kind == command.QuerySchedule {
-		return command.Result{Code: command.Unknown}, nil
-	}
-	return l.Ledger.Query(ctx, q)
-}
-
-func TestANodeLooksBeforeItSubmitsAlsoAtVotersOfTheFirstRelease(t *testing.T) {
-	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		var q *Queue[string]
-		for _, n := range nodes {
-			n.env.Ledger = withoutScheduleQuery{n.env.Ledger}
-			q = runReport(t, n, "", Every(5*time.Second), RunAll)
-		}
-		pass(7 * time.Second) // both may submit the first tick
-		before := w.commands(command.OpCron)
-		pass(10 * time.Second)
-		require.Equal(t, []string{"00:05", "00:10", "00:15"}, ticks(t, q))
-		require.Equal(t, before+2, w.commands(command.OpCron))
 	})
 }
 
@@ -332,7 +280,6 @@ func (l *peakLedger) Do(ctx context.Context, op command.Op, body command.Message
 
 func TestTicksOfOneInstantAreSentAFewHundredAtATime(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
 		ledger := &peakLedger{Ledger: nodes[0].env.Ledger}
 		nodes[0].env.Ledger = ledger
 		q, err := Open[string](nodes[0], "jobs", Config{})

@@ -5,19 +5,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
-// atVersion3 is a parallel bubble at cluster version 3, with the queue "jobs" open on the first node.
-func atVersion3(t *testing.T, n int, f func(t *testing.T, q *Queue[string], nodes []*node)) {
+// withJobs is a parallel bubble with the queue "jobs" open on the first node.
+func withJobs(t *testing.T, n int, f func(t *testing.T, q *Queue[string], nodes []*node)) {
 	t.Parallel()
 	bubble(t, n, func(t *testing.T, w *world, nodes []*node) {
-		w.set(func() {
-			w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Third})})
-		})
 		q, err := Open[string](nodes[0], "jobs", Config{})
 		require.NoError(t, err)
 		f(t, q, nodes)
@@ -34,7 +27,7 @@ func onlyCron(t *testing.T, q *Queue[string]) CronStatus {
 }
 
 func TestAPausedScheduleSkipsItsTicksEvenAfterADeploy(t *testing.T) {
-	atVersion3(t, 3, func(t *testing.T, q *Queue[string], nodes []*node) {
+	withJobs(t, 3, func(t *testing.T, q *Queue[string], nodes []*node) {
 		every := undescribed{Every(10 * time.Second)}
 		require.ErrorIs(t, q.PauseCron(t.Context(), "report"), ErrNoSchedule)
 		runReport(t, nodes[1], "", every, RunAll)
@@ -57,7 +50,7 @@ func TestAPausedScheduleSkipsItsTicksEvenAfterADeploy(t *testing.T) {
 }
 
 func TestAManualRunMakesOneTaskWithTheLatestPayloadAndOptions(t *testing.T) {
-	atVersion3(t, 3, func(t *testing.T, q *Queue[string], nodes []*node) {
+	withJobs(t, 3, func(t *testing.T, q *Queue[string], nodes []*node) {
 		runReport(t, nodes[1], "old ", Every(time.Hour), RunAll, Unique("report", 0))
 		runReport(t, nodes[2], "new ", Every(time.Hour), RunAll, Unique("report", 0))
 		before := onlyCron(t, q)
@@ -73,7 +66,7 @@ func TestAManualRunMakesOneTaskWithTheLatestPayloadAndOptions(t *testing.T) {
 }
 
 func TestAScheduleThatNoNodeRunsSaysSo(t *testing.T) {
-	atVersion3(t, 3, func(t *testing.T, q *Queue[string], nodes []*node) {
+	withJobs(t, 3, func(t *testing.T, q *Queue[string], nodes []*node) {
 		runReport(t, nodes[1], "", Every(10*time.Second), RunOnce)
 		nodes[1].kill()
 		_, err := q.RunCron(t.Context(), "report")
@@ -84,24 +77,5 @@ func TestAScheduleThatNoNodeRunsSaysSo(t *testing.T) {
 		pass(3 * time.Second)
 		require.False(t, onlyCron(t, q).Overdue)
 		require.Equal(t, []string{"02:10"}, ticks(t, q), "the failed manual run does not happen later")
-	})
-}
-
-func TestBeforeVersion3TicksAreShownAndNewCallsAreRefused(t *testing.T) {
-	t.Parallel()
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		finalizeForSchedules(w)
-		q, ctx := runReport(t, nodes[0], "", Every(10*time.Second), RunAll), t.Context()
-		require.Zero(t, onlyCron(t, q).LastTick)
-		pass(11 * time.Second)
-		s := onlyCron(t, q)
-		require.Equal(t, []int{10, 20}, []int{s.LastTick.Second(), s.Next.Second()})
-		failure := func(_ any, err error) error { return err }
-		for i, err := range []error{
-			q.PauseCron(ctx, "report"), failure(q.RunCron(ctx, "report")), q.Replace(ctx, "d1", ""), q.CloseGroup(ctx, "d1"),
-			failure(q.Submit(ctx, "", Debounce("k", 0))), failure(q.OpenGroup(ctx, "")), failure(q.Purge(ctx, Filter{Group: "d1"})),
-		} {
-			require.ErrorIs(t, err, consensus.ErrVersion, i)
-		}
 	})
 }

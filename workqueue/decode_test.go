@@ -55,7 +55,6 @@ func TestABusyWorkerGetsTheTasksThatIdleOnesCannotDecode(t *testing.T) {
 	for name, capable := range map[string]int{"at the submitter": 0, "elsewhere": 2} {
 		t.Run(name, func(t *testing.T) {
 			inBothModes(t, 3, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-				w.finalize()
 				cfg := Config{Mode: mode, MaxAttempts: 1}
 				for i, n := range nodes {
 					if i == capable {
@@ -74,7 +73,6 @@ func TestABusyWorkerGetsTheTasksThatIdleOnesCannotDecode(t *testing.T) {
 
 func TestATaskThatNobodyCanDecodeWaitsQuietlyAndHoldsUpNoOther(t *testing.T) {
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		w.finalize()
 		cfg := Config{Mode: mode, MaxAttempts: 1}
 		old, _ := handleAs[oldPayout](t, nodes[0], cfg, 1, 0)
 		_, stop := handleAs[oldPayout](t, nodes[1], cfg, 1, 0)
@@ -93,25 +91,8 @@ func TestATaskThatNobodyCanDecodeWaitsQuietlyAndHoldsUpNoOther(t *testing.T) {
 	})
 }
 
-func TestAnUndecodableTaskKeepsItsAttemptsAtVersion1(t *testing.T) {
-	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		cfg := Config{MaxAttempts: 1}
-		handleAs[oldPayout](t, nodes[0], cfg, 1, 0)
-		q, ids := submitPayouts(t, nodes[1], cfg, 1)
-		pass(5 * time.Second)
-		require.Less(t, w.commands(command.OpFinish), 30)
-		for info, err := range q.List(t.Context(), Filter{}) {
-			require.NoError(t, err)
-			require.Contains(t, info.Err, "cannot be decoded on node n0")
-		}
-		handleAs[newPayout](t, nodes[1], cfg, 1, 0)
-		requireDoneAtFirstAttempt(t, q, time.Minute, ids...)
-	})
-}
-
 func TestOneNodeMayHandleAQueueWithTwoPayloadTypes(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		w.finalize()
 		cfg := Config{Mode: mode, MaxAttempts: 1}
 		handleAs[newPayout](t, nodes[0], cfg, 1, 0)
 		pass(time.Second)
@@ -124,7 +105,6 @@ func TestOneNodeMayHandleAQueueWithTwoPayloadTypes(t *testing.T) {
 
 func TestReserveLeavesWhatItCannotDecode(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		w.finalize()
 		cfg := Config{MaxAttempts: 1}
 		q, ids := submitPayouts(t, nodes[0], cfg, 1)
 		old, err := Open[oldPayout](nodes[0], "jobs", cfg)
@@ -158,7 +138,6 @@ func (*sealedPayload) UnmarshalBinary([]byte) error {
 
 func TestATypeThatDecodesItselfIsAskedAgain(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		w.finalize()
 		sealedKey.Store(false)
 		q, _ := handleAs[sealedPayload](t, nodes[0], Config{Mode: mode, MaxAttempts: 1}, 1, 0)
 		id, err := q.Submit(t.Context(), sealedPayload{})
@@ -172,7 +151,6 @@ func TestATypeThatDecodesItselfIsAskedAgain(t *testing.T) {
 
 func TestAThiefHandsBackABorrowedTaskThatItCannotDecode(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
-		s.world.finalize()
 		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
 		old, err := Open[struct{ Name int }](s.nodes[1], "chores", s.cfg)
 		require.NoError(s, err)

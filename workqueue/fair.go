@@ -11,7 +11,7 @@ package workqueue
 //
 // ConcurrencyPerKey does not limit tasks without a key, and a key at its limit delays no other. All keys share MaxReady.
 //
-// Durable queues only. It needs cluster version 2.
+// Durable queues only.
 func FairKey(key string) TaskOption {
 	return func(s *spec) {
 		d := s.demand()
@@ -24,7 +24,7 @@ func FairKey(key string) TaskOption {
 // is cancelled or expires. With a [Delay] it merges a burst of submits into one run with the first
 // payload; [Debounce] keeps the last. Add an [OrderKey] to keep that run from overlapping the one before.
 //
-// Durable queues only. It needs cluster version 2.
+// Durable queues only.
 func UniqueUntilStarted(key string) TaskOption {
 	return func(s *spec) {
 		Unique(key, 0)(s)

@@ -27,7 +27,7 @@ func groupCounts(t *testing.T, q *Queue[string], g Group) GroupInfo {
 }
 
 func TestTheFinalTaskRunsOnceHoweverTheMembersEnd(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], nodes []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], nodes []*node) {
 		ctx, g := t.Context(), openGroup(t, q, "final")
 		other, err := Open[string](nodes[0], "other", Config{})
 		require.NoError(t, err)
@@ -59,7 +59,7 @@ func TestTheFinalTaskRunsOnceHoweverTheMembersEnd(t *testing.T) {
 }
 
 func TestAGroupWaitsForItsCloseAndForWhatMembersAdd(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		outer := openGroup(t, q, "outer")
 		g := openGroup(t, q, "inner", InGroup(outer))
 		require.NoError(t, q.CloseGroup(t.Context(), outer.ID))
@@ -81,7 +81,7 @@ func TestAGroupWaitsForItsCloseAndForWhatMembersAdd(t *testing.T) {
 }
 
 func TestARefusedMemberDoesNotFailConcurrentSubmits(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		g := openGroup(t, q, "final")
 		require.NoError(t, q.CloseGroup(t.Context(), g.ID))
 		opts := []TaskOption{Priority(0), InGroup(g), InGroup(Group{Queue: "other", ID: g.ID}), After("dffff")}
@@ -99,7 +99,7 @@ func TestARefusedMemberDoesNotFailConcurrentSubmits(t *testing.T) {
 
 func TestAGroupCountsMoreMembersThanItsQueueKeeps(t *testing.T) {
 	testsize.Large(t)
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		const batches, each = 12, 10_000
 		g := openGroup(t, q, "final")
 		for range batches {

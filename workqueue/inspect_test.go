@@ -49,7 +49,6 @@ func TestATaskSaysWhyItIsNotRunning(t *testing.T) {
 	} {
 		t.Run(string(reason), func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-				w.finalize()
 				q, err := Open[any](nodes[0], "jobs", c.cfg)
 				require.NoError(t, err)
 				if c.workers > 0 {
@@ -79,7 +78,6 @@ func TestATaskSaysWhyItIsNotRunning(t *testing.T) {
 
 func TestATaskShowsItsTimesErrorsAndProgress(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		w.finalize()
 		qs, stop := serve(t, nodes, Config{}, 1, func(string) Handler[load] {
 			return func(_ context.Context, task *Task[load]) error {
 				if task.Attempt == 1 {
@@ -138,43 +136,35 @@ func TestATaskShowsItsTimesErrorsAndProgress(t *testing.T) {
 }
 
 func TestProgressLeavesTheCheckpointOfALostTask(t *testing.T) {
-	for name, finalized := range map[string]bool{"version 1": false, "version 2": true} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-				if finalized {
-					w.finalize()
-				}
-				cfg := Config{Lease: time.Second}
-				qs, stop := serve(t, nodes[:1], cfg, 1, func(string) Handler[load] {
-					return func(ctx context.Context, task *Task[load]) error {
-						_ = task.Checkpoint(7)
-						pass(300 * time.Millisecond)
-						task.SetProgress(TaskProgress{Done: 1})
-						<-ctx.Done()
-						return nil
-					}
-				})
-				defer stop()
-				submitWith(t, qs[0], load{})
-				pass(time.Second)
-				nodes[0].kill()
-				q, err := Open[load](nodes[1], "jobs", cfg)
-				require.NoError(t, err)
-				r, err := q.Reserve(t.Context(), time.Minute)
-				require.NoError(t, err)
-				var at int
-				_, err = r.Resume(&at)
-				require.NoError(t, err)
-				require.Equal(t, 7, at)
-				require.Equal(t, finalized, len(infoOf(t, q, r.ID).Failures) == 1, "a loss is among the failures")
-			})
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		cfg := Config{Lease: time.Second}
+		qs, stop := serve(t, nodes[:1], cfg, 1, func(string) Handler[load] {
+			return func(ctx context.Context, task *Task[load]) error {
+				_ = task.Checkpoint(7)
+				pass(300 * time.Millisecond)
+				task.SetProgress(TaskProgress{Done: 1})
+				<-ctx.Done()
+				return nil
+			}
 		})
-	}
+		defer stop()
+		submitWith(t, qs[0], load{})
+		pass(time.Second)
+		nodes[0].kill()
+		q, err := Open[load](nodes[1], "jobs", cfg)
+		require.NoError(t, err)
+		r, err := q.Reserve(t.Context(), time.Minute)
+		require.NoError(t, err)
+		var at int
+		_, err = r.Resume(&at)
+		require.NoError(t, err)
+		require.Equal(t, 7, at)
+		require.Len(t, infoOf(t, q, r.ID).Failures, 1, "a loss is among the failures")
+	})
 }
 
 func TestRunNowStartsADelayedOrRetryingTask(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		w.finalize()
 		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {
 			return func(_ context.Context, task *Task[load]) error {
 				if task.Attempt == 1 {
@@ -205,7 +195,6 @@ func TestRunNowStartsADelayedOrRetryingTask(t *testing.T) {
 
 func TestKeysTakeTurnsWithinTheirCap(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		w.finalize()
 		var mu sync.Mutex
 		var running, peak int
 		qs, stop := serve(t, nodes, Config{ConcurrencyPerKey: 3}, 2, func(string) Handler[load] {
@@ -233,7 +222,6 @@ func TestKeysTakeTurnsWithinTheirCap(t *testing.T) {
 
 func TestAKeyThatIsUniqueUntilStartedIsFreeWhileItsTaskRuns(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		w.finalize()
 		q, _ := handleAs[load](t, nodes[0], Config{}, 1, time.Second/2)
 		debounce := []TaskOption{UniqueUntilStarted("k"), Delay(time.Second)}
 		first := submitWith(t, q, load{}, debounce...)
@@ -256,9 +244,7 @@ func TestNewOptionsAreRefusedWhereTheyWouldBeIgnored(t *testing.T) {
 			if mode == Volatile {
 				require.ErrorIs(t, err, consensus.ErrInvalid)
 			} else {
-				require.ErrorAs(t, err, new(*consensus.VersionError))
-				err = q.Cron(t.Context(), "c", Every(time.Hour), func(time.Time) load { return load{} }, RunOnce, option("k"))
-				require.ErrorAs(t, err, new(*consensus.VersionError))
+				require.NoError(t, err)
 			}
 		}
 		require.ErrorIs(t, second(Open[load](nodes[0], "other", Config{Mode: mode, ConcurrencyPerKey: -1})), consensus.ErrInvalid)

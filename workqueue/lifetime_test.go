@@ -9,18 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 )
-
-func (w *world) raiseToSecond() {
-	w.set(func() {
-		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Second})})
-	})
-}
 
 func openNamed(t *testing.T, n *node, name string, cfg Config) *Queue[load] {
 	q, err := Open[load](n, name, cfg)
@@ -44,24 +35,20 @@ func TestAnIDOfAnotherQueueNamesNoTask(t *testing.T) {
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		a, b := openNamed(t, nodes[0], "a", Config{Mode: mode}), openNamed(t, nodes[0], "b", Config{Mode: mode})
 		remote := openNamed(t, nodes[1], "a", Config{Mode: mode})
-		for range 2 { // at version 1 and 2
-			ours, theirs := submitOne(t, a), submitOne(t, b)
-			require.NotEqual(t, ours, theirs)
-			require.ErrorIs(t, a.Cancel(t.Context(), theirs, ""), ErrNotFound)
-			for _, q := range []*Queue[load]{a, remote} {
-				_, err := q.Wait(t.Context(), theirs)
-				require.ErrorIs(t, err, ErrNotFound)
-			}
-			require.NoError(t, a.Cancel(t.Context(), ours, ""))
-			require.NoError(t, b.Cancel(t.Context(), theirs, ""))
-			w.raiseToSecond()
+		ours, theirs := submitOne(t, a), submitOne(t, b)
+		require.NotEqual(t, ours, theirs)
+		require.ErrorIs(t, a.Cancel(t.Context(), theirs, ""), ErrNotFound)
+		for _, q := range []*Queue[load]{a, remote} {
+			_, err := q.Wait(t.Context(), theirs)
+			require.ErrorIs(t, err, ErrNotFound)
 		}
+		require.NoError(t, a.Cancel(t.Context(), ours, ""))
+		require.NoError(t, b.Cancel(t.Context(), theirs, ""))
 	})
 }
 
 func TestDeadTasksAreKeptForDeadRetention(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		w.raiseToSecond()
 		cfg := Config{Mode: mode, Retention: time.Second, DeadRetention: 5 * time.Second}
 		failures := []error{Dead(errors.New("no")), nil}
 		qs, stop := serve(t, nodes, cfg, 1, func(string) Handler[load] {
@@ -103,7 +90,6 @@ func TestSuccessesDisplaceNoVolatileDeadTask(t *testing.T) {
 
 func TestOldestCountsOnlyTimeSpentReady(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		w.raiseToSecond()
 		q := openNamed(t, nodes[0], "q", Config{Mode: mode})
 		oldest := func(want time.Duration) {
 			require.InDelta(t, want, statsNow(t, q).Oldest, float64(300*time.Millisecond))
@@ -124,7 +110,6 @@ func TestOldestCountsOnlyTimeSpentReady(t *testing.T) {
 
 func TestOperatorCallsOnAMistypedNameWarn(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		w.raiseToSecond()
 		var log logtest.Buffer
 		nodes[0].env.Log = slog.New(slog.NewTextHandler(&log, nil))
 		for name, call := range map[string]func(*Queue[load]) error{
@@ -144,8 +129,6 @@ func TestDeleteRemovesAQueueThatNobodyWorksAt(t *testing.T) {
 	testsize.Medium(t)
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		q := openNamed(t, nodes[0], "jobs", Config{})
-		require.ErrorIs(t, q.Delete(t.Context(), DeleteOptions{}), consensus.ErrVersion)
-		w.raiseToSecond()
 		_, stop := serve(t, nodes[1:], Config{}, 1, func(string) Handler[load] {
 			return func(context.Context, *Task[load]) error { return nil }
 		})

@@ -90,7 +90,6 @@ func TestWhatPanicsWhileItIsDecodedIsUndecodable(t *testing.T) {
 		w.work.Go(func() {
 			_ = q.Handle(ctx, func(context.Context, *Task[explosive]) error { return nil }, Workers{N: 1})
 		})
-		w.finalize()
 		_, err = q.Submit(t.Context(), explosive{})
 		require.NoError(t, err)
 		pass(500 * time.Millisecond)

@@ -90,7 +90,6 @@ func TestWaitingForAFinishedTaskKeepsTheWorker(t *testing.T) {
 
 func TestGroupProgressFreesTheWorker(t *testing.T) {
 	poolBubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		pool := NewPool(1)
 		var all usage
 		members := handleQueue(t, nodes[0], "members", Config{}, Workers{Pool: pool}, working(time.Second, &all))
@@ -155,7 +154,6 @@ func TestPanicsAndGoexitCostAPoolNoWorker(t *testing.T) {
 
 func TestAQueueAtItsLimitsLeavesThePoolToOthers(t *testing.T) {
 	poolBubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		pool := NewPool(6)
 		var capped, rated, paused, other usage
 		first := Workers{Pool: pool, Priority: 1}
@@ -179,7 +177,6 @@ func TestAFullPoolWastesNoStartsOfARate(t *testing.T) {
 	for _, refunds := range []bool{false, true} {
 		bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 			if refunds {
-				useNewestRules(w)
 			}
 			pool := NewPool(1)
 			var rated usage
@@ -194,7 +191,6 @@ func TestAFullPoolWastesNoStartsOfARate(t *testing.T) {
 
 func TestAPoolGoesOnAfterALostSession(t *testing.T) {
 	poolBubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		pool := NewPool(4)
 		var all usage
 		a := handleQueue(t, nodes[0], "a", Config{Lease: 3 * time.Second}, Workers{Pool: pool}, working(time.Second, &all))
@@ -302,7 +298,6 @@ func TestBurstsStillMergeWhileAPoolIsFull(t *testing.T) {
 		"UniqueUntilStarted": {func() TaskOption { return UniqueUntilStarted("k") }, 2},
 	} {
 		bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-			useNewestRules(w)
 			pool := NewPool(1)
 			var runs, last atomic.Int32
 			q := handleQueue(t, nodes[0], "q", Config{}, Workers{Pool: pool}, func(_ context.Context, task *Task[load]) error {

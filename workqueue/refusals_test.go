@@ -62,7 +62,6 @@ func TestASliceWhoseKeysExceedACommandIsToldSo(t *testing.T) {
 
 func TestDeleteWaitsOnlyForWorkersThatHaveStopped(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		_, stop := serve(t, nodes[:1], Config{}, 1, func(string) Handler[load] { return func(context.Context, *Task[load]) error { return nil } })
 		defer stop()
 		pass(time.Second)

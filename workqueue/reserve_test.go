@@ -231,7 +231,7 @@ func TestReserveRefusesWhatCannotWork(t *testing.T) {
 		_, err = q.Reserve(t.Context(), time.Hour)
 		require.ErrorIs(t, err, wire.ErrMalformed)
 		info := infoOf(t, q, id)
-		require.Equal(t, "scheduled", info.State)
+		require.Equal(t, "ready", info.State)
 		require.Zero(t, info.Attempts)
 		require.Contains(t, info.Err, "cannot be decoded")
 	})

@@ -6,17 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/version"
 )
-
-// finalize raises the cluster version to 2.
-func (w *world) finalize() {
-	w.set(func() {
-		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Second})})
-	})
-}
 
 func statsOf[T any](t *testing.T, q *Queue[T]) Stats {
 	t.Helper()
@@ -31,7 +21,6 @@ func idleHandler(string) Handler[load] {
 
 func TestTheSettingsOfAWorkerApplyWhileItHandlesTheQueue(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		w.finalize()
 		q, _ := handleAs[load](t, nodes[0], Config{}, 1, 0)
 		for range 2 {
 			_, stop := handleAs[load](t, nodes[1], Config{Concurrency: 1}, 1, 0)
@@ -49,7 +38,6 @@ func TestWorkersFromBeforeAnUpgradeGetTheirSettingsBackAfterACrash(t *testing.T)
 		qs, stop := serve(t, nodes[:1], Config{Concurrency: 2}, 1, idleHandler)
 		defer stop()
 		pass(time.Second)
-		w.finalize()
 		pass(wantUpgradePoll + time.Second)
 		_, stopOther := serve(t, nodes[1:], Config{Concurrency: 9, Retention: time.Second, Lease: time.Second}, 1, idleHandler)
 		defer stopOther()

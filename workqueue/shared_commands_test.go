@@ -16,10 +16,9 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
-// sharing is a node at cluster version 3 whose ledger records its batches of submits.
+// sharing is a node whose ledger records its batches of submits.
 type sharing struct {
 	Ledger
 	t    *testing.T
@@ -55,16 +54,9 @@ func (s *sharing) DoOnce(ctx context.Context, once command.OnceKey, op command.O
 	})
 }
 
-func (w *world) raiseToThird() {
-	w.set(func() {
-		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Third})})
-	})
-}
-
 func withSharing(t *testing.T, test func(*testing.T, *sharing)) {
 	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		w.raiseToThird()
 		s := &sharing{Ledger: nodes[0].ledger(), t: t, node: nodes[0]}
 		s.node.env.Ledger = s
 		s.open("first", Config{})
@@ -237,13 +229,6 @@ func TestQueuesShareCommandsOnceTheClusterIsUpgraded(t *testing.T) {
 			callers.Wait()
 			return w.commands(command.OpSubmit) + w.commands(command.OpSubmitBatch), w.commands(command.OpFinish) + w.commands(command.OpFinishBatch)
 		}
-		w.raiseToSecond()
-		for range 2 {
-			round()
-			require.Zero(t, w.commands(command.OpSubmitBatch)+w.commands(command.OpFinishBatch))
-		}
-		w.raiseToThird()
-		pass(10 * time.Second)
 		round()
 		submits, finishes := round()
 		require.LessOrEqual(t, submits, 5)

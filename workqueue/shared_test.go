@@ -44,6 +44,6 @@ func TestWhoOnlySubmitsLeavesTheBoundsOfTheQueueAsTheyAre(t *testing.T) {
 		_, leave := serve(t, nodes[1:2], Config{}, 1, func(string) Handler[load] { return most(&running, &peak) })
 		pass(time.Second)
 		leave()
-		require.EqualValues(t, 8, submit(nodes[1], Config{}), "a worker without a bound wants none")
+		require.EqualValues(t, 5, submit(nodes[1], Config{}), "a worker without a bound changes none")
 	})
 }

@@ -10,7 +10,6 @@ import (
 
 func TestABorrowedTaskThatAShutdownInterruptsRunsAfterItsDeadline(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
-		useNewestRules(s.world)
 		s.drain = time.Second
 		id := s.lent(chore{"slow", 5 * time.Second}, ExpireAfter(time.Second))
 		pass(time.Second)
@@ -21,7 +20,6 @@ func TestABorrowedTaskThatAShutdownInterruptsRunsAfterItsDeadline(t *testing.T) 
 
 func TestMiddlewareSeesThePriorityAndFairKeyOfABorrowedTask(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
-		useNewestRules(s.world)
 		s.stuck(time.Millisecond, 200*time.Millisecond, chore{}, Priority(5), FairKey("acme"))
 		q, seen := s.open(1), make(chan TaskInfo, 1)
 		record := func(Run) Run { return func(_ context.Context, i TaskInfo) error { seen <- i; return nil } }

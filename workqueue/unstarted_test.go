@@ -17,7 +17,6 @@ func dailyRate(n int) Rate { return Rate{Starts: 1, Per: 24 * time.Hour, Burst: 
 func TestAFailedBatchUsesOneStartForEachAttemptAndFewClaims(t *testing.T) {
 	testsize.Medium(t)
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		const n = 30
 		cfg := Config{MaxAttempts: 2, Rate: dailyRate(3 * n), Backoff: func(int, error) time.Duration { return 0 }}
 		sizes := make(chan int, 4*n)
@@ -51,7 +50,6 @@ func TestAFailedBatchUsesOneStartForEachAttemptAndFewClaims(t *testing.T) {
 
 func TestAnUndecodableTaskUsesNoStart(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		cfg := Config{Rate: dailyRate(3)}
 		handleAs[oldPayout](t, nodes[0], cfg, 1, 0)
 		q, ids := submitPayouts(t, nodes[1], cfg, 3)
@@ -63,7 +61,6 @@ func TestAnUndecodableTaskUsesNoStart(t *testing.T) {
 
 func TestAReservationThatIsHandedBackHasUsedItsStart(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		useNewestRules(w)
 		q, _ := submitPayouts(t, nodes[0], Config{Rate: dailyRate(1)}, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

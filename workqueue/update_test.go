@@ -38,7 +38,7 @@ func handleFor(t *testing.T, q *Queue[string], d time.Duration, h Handler[string
 }
 
 func TestATaskCanBeChangedUntilAWorkerHasIt(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		ctx, now := t.Context(), time.Now()
 		early, late := submitText(t, q, "a", Delay(time.Hour)), submitText(t, q, "b", ExpireAfter(time.Minute))
 		require.NoError(t, q.Reschedule(ctx, early, now.Add(2*time.Second)))
@@ -58,7 +58,7 @@ func TestATaskCanBeChangedUntilAWorkerHasIt(t *testing.T) {
 }
 
 func TestAReplacementNeedsRoomOnlyForItsGrowth(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], nodes []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], nodes []*node) {
 		id := submitText(t, q, "first", Debounce("k", time.Hour))
 		_, err := nodes[0].ledger().Do(t.Context(), command.OpBounds, &command.Bounds{Pending: 1})
 		require.NoError(t, err)
@@ -71,7 +71,7 @@ func TestAReplacementNeedsRoomOnlyForItsGrowth(t *testing.T) {
 }
 
 func TestDebounceRunsTheLastPayloadAfterTheQuietTime(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		for _, text := range []string{"a", "b", "c"} {
 			submitText(t, q, text, Debounce("free", 5*time.Second))
 			submitText(t, q, strings.ToUpper(text), Debounce("capped", 5*time.Second), MaxDelay(7*time.Second))
@@ -84,7 +84,7 @@ func TestDebounceRunsTheLastPayloadAfterTheQuietTime(t *testing.T) {
 func TestAPayloadThatIsDebouncedDuringARunRunsAfterIt(t *testing.T) {
 	for name, outcome := range map[string]error{"done": nil, "failed": errors.New("no"), "snoozed": Snooze(time.Hour)} {
 		t.Run(name, func(t *testing.T) {
-			atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+			withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 				submitText(t, q, "a", Debounce("k", 0))
 				require.Equal(t, []string{"a 00", "c 03"}, handleFor(t, q, 10*time.Second, func(_ context.Context, task *Task[string]) error {
 					if task.Payload != "a" {
@@ -101,7 +101,7 @@ func TestAPayloadThatIsDebouncedDuringARunRunsAfterIt(t *testing.T) {
 }
 
 func TestANewPayloadGetsNoneOfTheOldAttempts(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		id := submitText(t, q, "a", Debounce("k", 0))
 		handleFor(t, q, time.Second, func(_ context.Context, task *Task[string]) error {
 			return RetryAfter(time.Hour, errors.Join(errors.New("no"), task.Checkpoint(1)))
@@ -116,7 +116,7 @@ func TestANewPayloadGetsNoneOfTheOldAttempts(t *testing.T) {
 }
 
 func TestMistakesWithDebounceAndGroupsAreNamed(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		for want, opts := range map[string][]TaskOption{
 			"debounce key is empty": {Debounce("", 0)},
 			"give it a unit":        {Debounce("k", 30)},
@@ -133,7 +133,7 @@ func TestMistakesWithDebounceAndGroupsAreNamed(t *testing.T) {
 }
 
 func TestADebouncedTaskThatIsTooLateExpires(t *testing.T) {
-	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+	withJobs(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
 		submitText(t, q, "a", Debounce("k", time.Hour))
 		submitText(t, q, "b", Debounce("k", 0), Deadline(time.Now().Add(-time.Second)))
 		s, err := q.Stats(t.Context())

@@ -114,7 +114,7 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 					}
 				})
 			})
-			require.NoError(t, history.Check(&log, 0, func(now int64, c call, got *int64) (int64, bool) {
+			require.NoError(t, history.Search(&log, history.MaxSteps, 0, func(now int64, c call, got *int64) (int64, bool) {
 				if now += c.add; c.put != 0 {
 					now = c.put
 				}

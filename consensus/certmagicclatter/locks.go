@@ -52,7 +52,7 @@ func (s *Storage) reservation(name string) *namedLock {
 }
 
 func (s *Storage) mutex(name string) *lock.Mutex {
-	return s.client.Mutex(lockname.Join(s.prefix, name))
+	return s.client.Mutex(lockname.Of(s.prefix, name))
 }
 
 // acquire takes the cluster's lock for a new reservation.

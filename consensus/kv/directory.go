@@ -13,7 +13,7 @@ import (
 // does not count against the cluster's limit. Its keys stay. No number is given twice: a new
 // directory, under this name or another, starts above the numbers of all deleted ones.
 //
-// It is idempotent, and needs cluster version 2.
+// It is idempotent.
 func (k *KV) DeleteSequence(ctx context.Context, dir string) error {
 	what := "delete the sequence of " + display.Quote(dir)
 	w := k.write(command.KeyAppend, dir, nil, nil)

@@ -76,5 +76,5 @@ func TestRegistersOfAnotherSiteAreLinearizable(t *testing.T) {
 		_, err = remote.KV("").Put(ctx, "k", nil)
 		require.NoError(t, err, "the history would pass with the local caller alone")
 	})
-	require.NoError(t, history.Check(&log, "", register))
+	require.NoError(t, history.Search(&log, history.MaxSteps, "", register))
 }

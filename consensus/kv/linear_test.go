@@ -172,7 +172,7 @@ func TestKV01_RegistersAreLinearizableWhileLeadersAreLost(t *testing.T) {
 		}
 		c.during(t, 3, callers...)
 	})
-	require.NoError(t, history.Check(&log, "", register))
+	require.NoError(t, history.Search(&log, history.MaxSteps, "", register))
 }
 
 // Two keys that are read together and written together are one object.
@@ -216,7 +216,7 @@ func TestTransactionsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 		}
 		c.during(t, 3, callers...)
 	})
-	require.NoError(t, history.Check(&log, pair{}, func(now, write pair, read *pair) (pair, bool) {
+	require.NoError(t, history.Search(&log, history.MaxSteps, pair{}, func(now, write pair, read *pair) (pair, bool) {
 		if can := read == nil || *read == now; write == (pair{}) || !can {
 			return now, can
 		}
@@ -267,7 +267,7 @@ func TestAppendsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 		}
 		c.during(t, 3, callers...)
 	})
-	require.NoError(t, history.Check(&log, "", func(now, value string, got *listing) (string, bool) {
+	require.NoError(t, history.Search(&log, history.MaxSteps, "", func(now, value string, got *listing) (string, bool) {
 		if value == "" {
 			return now, got == nil || got.all == now
 		}
@@ -296,5 +296,5 @@ func TestAStaleReadIsNotLinearizable(t *testing.T) {
 		_, err := me.get(t.Context(), c.Node(2).KV(""), "k", kv.Stale(time.Minute))
 		require.NoError(t, err)
 	})
-	require.ErrorContains(t, history.Check(&log, "", register), "no order of these calls explains")
+	require.ErrorContains(t, history.Search(&log, history.MaxSteps, "", register), "no order of the calls explains")
 }

@@ -7,10 +7,9 @@
 //
 // # Changes and restores
 //
-// From cluster version 3, a change of limit never forgives what a key has taken. After 20 of 20 tokens,
-// lowering Burst to 10 and raising it to 25 leaves 5. Under the lower limit, the key is served at that
-// limit's rate. After a restore, a key has the lower of its present tokens and those in the backup,
-// refilled for the backup's age.
+// A change of limit never forgives what a key has taken. After 20 of 20 tokens, lowering Burst to 10 and raising it
+// to 25 leaves 5. Under the lower limit, the key is served at that limit's rate. After a restore, a key has the lower
+// of its present tokens and those in the backup, refilled for the backup's age.
 //
 // # Permissions
 //

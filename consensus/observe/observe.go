@@ -100,7 +100,7 @@ type Task struct {
 
 	// Carry travels with the task. A Submit hook may add to it before it returns, and Attempt reads
 	// it; there it is nil if the task has none. It is dropped as a whole, and the task is submitted
-	// without it, if it exceeds [MaxCarry] or the cluster is at version 1.
+	// without it, if it exceeds [MaxCarry].
 	Carry map[string]string
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/optional"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 // RequireVersion is [consensus.Client.RequireVersion], for packages that build primitives.
@@ -19,7 +18,7 @@ func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
 		return c.RequireVersion(ctx, need)
 	}
 	res, err := k.Query(ctx, &command.Query{Kind: command.QueryVersion})
-	if have := max(int(res.N), version.First); err == nil && have < need {
+	if have := int(res.N); err == nil && have < need {
 		return &consensus.VersionError{Need: need, Have: have}
 	}
 	return err

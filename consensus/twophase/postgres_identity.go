@@ -41,7 +41,7 @@ type observation struct {
 	replayed    int64 // where the server's last replay of the log ended; 0 if that is unknown
 }
 
-// Older releases write and read only the first five fields.
+// The records of older releases have only the first five fields.
 const identityFormat = "postgres %d %d %d %d %d %d %d %t"
 
 func (o observation) String() string {

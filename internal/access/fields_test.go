@@ -57,35 +57,31 @@ func TestOnlyAManagerShortensTheRetentionOfFinishedTasks(t *testing.T) {
 	t.Parallel()
 	const month = 30 * 24 * time.Hour
 	short := workqueue.Config{Retention: time.Second, DeadRetention: time.Second, MaxReady: 7}
-	for name, finalize := range map[string]time.Duration{"the newest version": 0, "version 1": node.FinalizeManually} {
-		t.Run(name, func(t *testing.T) {
-			var log lockedLog
-			inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
-				q := openQueue(c.Node(0), "app/q", workqueue.Config{Retention: month})
-				done, dead := must(q.Submit(ctx, 1)), must(q.Submit(ctx, 2))
-				require.NoError(t, must(q.Reserve(ctx, time.Minute)).Ack(ctx))
-				require.NoError(t, must(q.Reserve(ctx, time.Minute)).Nack(ctx, workqueue.Dead(errors.New("declined"))))
+	var log lockedLog
+	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
+		q := openQueue(c.Node(0), "app/q", workqueue.Config{Retention: month})
+		done, dead := must(q.Submit(ctx, 1)), must(q.Submit(ctx, 2))
+		require.NoError(t, must(q.Reserve(ctx, time.Minute)).Ack(ctx))
+		require.NoError(t, must(q.Reserve(ctx, time.Minute)).Nack(ctx, workqueue.Dead(errors.New("declined"))))
 
-				id := must(openQueue(c.Node(app), "app/q", short).Submit(ctx, 3))
-				worker := openQueue(c.Node(unguarded), "app/q", short)
-				require.NoError(t, whileRunning(ctx, func(ctx context.Context) error { return worker.Handle(ctx, succeed, workqueue.Workers{}) },
-					func() error { return errOf(q.Wait(ctx, id)) }))
-				time.Sleep(3 * time.Second)
-				synctest.Wait()
-				stats := must(q.Stats(ctx))
-				assert.Equal(t, []int{2, 1}, []int{stats.Done, stats.Dead}, "%v and %v", done, dead)
-				assert.Equal(t, []time.Duration{month, month}, []time.Duration{stats.Settings.Retention, stats.Settings.DeadRetention})
-				assert.Equal(t, 7, stats.Settings.MaxReady)
-				assert.Equal(t, 1, log.count("DeadRetention needs manage"))
+		id := must(openQueue(c.Node(app), "app/q", short).Submit(ctx, 3))
+		worker := openQueue(c.Node(unguarded), "app/q", short)
+		require.NoError(t, whileRunning(ctx, func(ctx context.Context) error { return worker.Handle(ctx, succeed, workqueue.Workers{}) },
+			func() error { return errOf(q.Wait(ctx, id)) }))
+		time.Sleep(3 * time.Second)
+		synctest.Wait()
+		stats := must(q.Stats(ctx))
+		assert.Equal(t, []int{2, 1}, []int{stats.Done, stats.Dead}, "%v and %v", done, dead)
+		assert.Equal(t, []time.Duration{month, month}, []time.Duration{stats.Settings.Retention, stats.Settings.DeadRetention})
+		assert.Equal(t, 7, stats.Settings.MaxReady)
+		assert.Equal(t, 1, log.count("DeadRetention needs manage"))
 
-				must(openQueue(c.Node(1), "app/q", short).Submit(ctx, 4))
-				time.Sleep(3 * time.Second)
-				synctest.Wait()
-				stats = must(q.Stats(ctx))
-				assert.Zero(t, stats.Done+stats.Dead)
-			}, logTo(&log), nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = finalize }))
-		})
-	}
+		must(openQueue(c.Node(1), "app/q", short).Submit(ctx, 4))
+		time.Sleep(3 * time.Second)
+		synctest.Wait()
+		stats = must(q.Stats(ctx))
+		assert.Zero(t, stats.Done+stats.Dead)
+	}, logTo(&log))
 }
 
 func TestAWriterSetsARetentionThatErasesNothing(t *testing.T) {

@@ -448,7 +448,7 @@ const (
 
 	// UnmarkedSuffix marks a random ID whose client has not said who chose it, from the same version on. It
 	// stands for RequestSuffix. If a full cluster would refuse the call then, its result takes the room of the
-	// automatic IDs instead, and is kept just as long.
+	// automatic IDs instead, and is kept just as long. Only build level 8 sends it.
 	UnmarkedSuffix = "/clatter.unmarked"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
-// verdict is what Check says of a history of a register, whose calls are "" for a read and
+// verdict is what Search says of a history of a register, whose calls are "" for a read and
 // else the value that is written.
 func verdict(l *Log[string, string]) string {
-	err := Check(l, "", func(now, write string, got *string) (string, bool) {
+	err := Search(l, MaxSteps, "", func(now, write string, got *string) (string, bool) {
 		if write == "" {
 			return now, got == nil || *got == now
 		}
@@ -36,7 +36,7 @@ func TestAReadFromThePastIsFound(t *testing.T) {
 	require.Empty(t, verdict(&l))
 	call(&l, "b", "", nil)
 	call(&l, "", "a", nil)
-	require.Contains(t, verdict(&l), "no order of these calls explains")
+	require.Contains(t, verdict(&l), "no order of the calls explains")
 }
 
 func TestCallsAtTheSameTimeHaveEitherOrder(t *testing.T) {
@@ -88,11 +88,7 @@ func TestACallThatIsStillUnderWayMayHaveHappened(t *testing.T) {
 
 func TestAHistoryThatShowsNothingIsAFailure(t *testing.T) {
 	var l Log[string, string]
-	require.Contains(t, verdict(&l), "empty")
+	require.Contains(t, verdict(&l), "no call succeeded")
 	call(&l, "a", "", outcome.NewUnknownError(context.Canceled, nil))
-	require.Contains(t, verdict(&l), "nothing is shown")
-	for range MaxCalls {
-		call(&l, "a", "", nil)
-	}
-	require.Contains(t, verdict(&l), "use more objects")
+	require.Contains(t, verdict(&l), "no call succeeded")
 }

@@ -18,10 +18,13 @@ var (
 	ErrInconclusive    = errors.New("inconclusive history")
 )
 
-// Search is like [Check] for histories of any size. It gives up on an object after maxSteps calls
-// of step, so it needs no clock and works inside a synctest bubble. A violation in one object is
-// reported even if another is inconclusive.
-func Search[S comparable, C, R any](l *Log[C, R], first S, step func(S, C, *R) (S, bool), maxSteps int) error {
+// Search returns an error unless each object, first in state first, has an order of its calls that explains all
+// results. step says what a call makes of a state, and whether it can have given *got there. With got nil the
+// outcome is not known, and it says what happens if the call happens. States are compared with ==.
+//
+// It gives up on an object after maxSteps calls of step, so it needs no clock and works inside a synctest bubble.
+// A violation in one object is reported even if another is inconclusive. A history without results is inconclusive.
+func Search[S comparable, C, R any](l *Log[C, R], maxSteps int, first S, step func(now S, call C, got *R) (next S, can bool)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var gaveUp error

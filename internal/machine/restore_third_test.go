@@ -37,16 +37,12 @@ func TestAtVersionThreeARestoreHasTheVerdictOfTheThirdRelease(t *testing.T) {
 	testsize.Medium(t)
 	for _, v := range thirdReleaseVerdicts {
 		from := withSchedule(t, v.keyBytes, v.taskBytes)
-		padded := from.backupFor(Destination{})
-		m, err := decoded(padded, nil)
-		require.NoError(t, err)
-		unpadded := m.Encode() // as the third release sends it
+		backup := from.backupFor(Destination{})
 		accepted := func(clusterVersion int, backup []byte) bool {
 			return newBulkAt(t, clusterVersion, time.Second).bringBackup(backup).Code == command.OK
 		}
-		require.Equal(t, v.accepted, accepted(version.Third, unpadded), "%+v", v)
-		require.True(t, accepted(version.Third, padded), "%+v", v)
-		require.True(t, accepted(version.Fourth, unpadded), "%+v", v)
+		require.Equal(t, v.accepted, accepted(version.Third, backup), "%+v", v)
+		require.True(t, accepted(version.Fourth, backup), "%+v", v)
 	}
 }
 

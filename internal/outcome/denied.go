@@ -7,7 +7,7 @@ import (
 	"github.com/clatter-go/clatter/internal/outcome/base"
 )
 
-// DeniedText returns the refusal as it travels: as text, which is all that build level 1 can show.
+// DeniedText returns the refusal as it travels, which is as text.
 func DeniedText(e *DeniedError) string {
 	return (*base.Denial)(e).Text(strconv.Quote, func(s string) string { return s })
 }
@@ -18,8 +18,7 @@ func ParseDenied(s string) *DeniedError { return (*DeniedError)(base.ParseDenial
 // deniedMark in Result.N tells a refusal from the state machine's Invalid, whose N is 0.
 const deniedMark = 403
 
-// DeniedResult returns the refusal as the answer to a command or a query. To build level 1 it is
-// ErrInvalid with the same text.
+// DeniedResult returns the refusal as the answer to a command or a query.
 func DeniedResult(e *DeniedError) command.Result {
 	return command.Result{Code: command.Invalid, N: deniedMark, Body: []byte(DeniedText(e))}
 }

@@ -1,10 +1,12 @@
 // Package version lists the cluster versions.
 //
 // The cluster version is one number in the replicated state. It selects the rules of the state
-// machine and the formats of log entries, snapshots and backups. A build can run every version
+// machine and the formats of log entries, snapshots and backups. A build applies and reads every version
 // from [First] to [Newest], and Newest is called its build level. The rules and readers of a
 // released version are never changed or removed.
 //
-// docs/operate/upgrading.md has the upgrade steps. docs/releases/cluster-versions.md lists the features
-// of each version, and how older clusters and nodes behave differently; add to it when a version changes a rule.
+// A build serves calls only from [Oldest] on, so code outside the state machine needs a gate only for Newest,
+// and for Byzantine mode, whose machine stays at [Second].
+//
+// docs/operate/upgrading.md has the upgrade steps.
 package version

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"os"
@@ -16,10 +17,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // adviceCases provokes each reason in the manual's table of errors, and then takes its next step.
@@ -300,9 +304,20 @@ func followLost(t *testing.T, a advised) {
 }
 
 func followVersion(t *testing.T, a advised) {
-	n, c := alone(t, api.Config{}, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.FinalizeAfter = node.FinalizeManually }))
+	network := memnet.New(1)
+	start := func(level int, cfg node.Config) *node.Node {
+		cfg.FinalizeAfter, cfg.Logger = node.FinalizeManually, slog.New(slog.DiscardHandler)
+		n, err := node.Start(seam.With(t.Context(), seam.Env{Listen: network.Listen, BuildLevel: level}), cfg)
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = n.Close() })
+		return n
+	}
+	older := start(version.Oldest, node.Config{Name: "older", Listen: "127.0.0.1:7946", Expect: 1})
+	require.NoError(t, older.Ready(t.Context()))
+	c := mount(t, start(version.Newest, node.Config{Name: "api", Listen: "127.0.0.2:7946", Join: []string{older.Addr()}, NonVoter: true}), api.Config{})
+
 	a.provoke(c, "Scan", `{}`)
-	require.NoError(t, n.Admin().Finalize(t.Context()))
+	require.NoError(t, older.Admin().Finalize(t.Context()))
 	c.ok("Scan", `{}`)
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -118,9 +117,6 @@ func TestOnlyTheCallersRunningTaskGivesHeadroom(t *testing.T) {
 		}
 		handler.fails("full", "SubmitTask", "%s", large)
 		handler.ok("Put", `{"key":"next/large","value":%q}`, strings.Repeat("x", 400_000))
-
-		api.AssumeClusterVersion(c.h, version.Sixth)
-		handler.fails("full", "Put", `{"key":"next/old"}`)
 	})
 }
 

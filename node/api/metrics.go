@@ -27,7 +27,7 @@ var problemKinds = [...]struct{ name, log string }{
 	atLimit:         {operator.APILimit, "an API caller is at its limit"},
 	expired:         {operator.APIExpired, "an API caller stopped renewing its session"},
 	hung: {operator.APIHung, "an API worker is stuck in a handler whose attempt has ended: " +
-		"give a cancelled handler ten minutes to finish; otherwise restart the worker, and update a client of 0.5.0 or older"},
+		"give a cancelled handler ten minutes to finish; otherwise restart the worker"},
 }
 
 const (

@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
 	"net/netip"
 	"strconv"
@@ -18,7 +17,6 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/internal/inspect"
-	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -179,33 +177,4 @@ func TestPayloadsOfTheThirdReleaseDecode(t *testing.T) {
 	var addr netip.Addr
 	require.NoError(t, wire.UnmarshalPayload([]byte("\xb02001:db8::1234:5"), &addr))
 	require.Equal(t, "2001:db8::1234:5", addr.String())
-}
-
-func TestTheReleasedFormIsWrittenUntilTheUpgradeIsFinalized(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.FinalizeAfter = node.FinalizeManually })).Node(0)
-		c, ctx := mount(t, n, api.Config{}), t.Context()
-		q, err := workqueue.Open[api.StoredBytes](n, "q", workqueue.Config{})
-		require.NoError(t, err)
-		for _, r := range released {
-			c.submit("q", r.doc)
-			task, err := q.Reserve(ctx, time.Minute)
-			require.NoError(t, err)
-			require.Equal(t, r.stored, fmt.Sprintf("%x", task.Payload))
-			require.NoError(t, task.Ack(ctx))
-
-			id := c.submit("results", "1")
-			c.ok("FinishTask", `{"reservation":%q,"resultJson":%q}`, c.ok("ReserveTask", `{"session":%q,"queue":"results"}`, c.session()).get("task.reservation"), r.doc)
-			results, err := workqueue.Open[int](n, "results", workqueue.Config{})
-			require.NoError(t, err)
-			result, err := results.Wait(ctx, workqueue.TaskID(id))
-			require.NoError(t, err)
-			require.Equal(t, r.stored, fmt.Sprintf("%x", result.Value))
-		}
-
-		const repeated = `{"queue":"once","payload":{"b":1,"a":2.5},"requestId":"r"}`
-		id := c.ok("SubmitTask", repeated).get("id")
-		require.NoError(t, n.Admin().Finalize(ctx))
-		require.Equal(t, id, c.ok("SubmitTask", repeated).get("id"))
-	})
 }

@@ -26,12 +26,12 @@ func TestAWorkerThatRepeatsItsChildrenIsCounted(t *testing.T) {
 			source   string
 			repeated uint64
 		}{
-			"plain":      {func(int) string { return `"priority":0` }, "", attempts},
-			"automatic":  {func(i int) string { return uuid(i) }, "automatic", attempts},
-			"old-client": {func(i int) string { return uuid(10 + i) }, "", attempts},
-			"own-id":     {func(int) string { return `"requestId":"task/1"` }, "", 0},
-			"own-uuid":   {func(int) string { return uuid(20) }, "program", 0},
-			"unique":     {func(int) string { return `"uniqueKey":"task/1"` }, "", 0},
+			"plain":     {func(int) string { return `"priority":0` }, "", attempts},
+			"automatic": {func(i int) string { return uuid(i) }, "automatic", attempts},
+			"unmarked":  {func(i int) string { return uuid(10 + i) }, "", 0},
+			"own-id":    {func(int) string { return `"requestId":"task/1"` }, "", 0},
+			"own-uuid":  {func(int) string { return uuid(20) }, "program", 0},
+			"unique":    {func(int) string { return `"uniqueKey":"task/1"` }, "", 0},
 		}
 		for queue := range cases {
 			c.ok("SubmitTask", `{"queue":%q,"payload":1}`, queue)
@@ -80,6 +80,6 @@ func TestAWorkerThatRepeatsItsChildrenIsCounted(t *testing.T) {
 				reported = append(reported, f.Subject)
 			}
 		}
-		require.Equal(t, []string{"automatic", "old-client", "plain"}, reported)
+		require.Equal(t, []string{"automatic", "plain"}, reported)
 	})
 }

@@ -52,8 +52,8 @@ func TestAFullClusterRefusesOnlyTheRequestIDsThatAProgramHasChosen(t *testing.T)
 
 		program.fails("full", "AddCounter", add, nextID())
 		unmarked.fails("full", "AddCounter", add, "payment-2")
+		unmarked.fails("full", "AddCounter", add, nextID())
 		callAll(automatic, 400)
-		callAll(unmarked, 400)
 		automatic.ok("AddCounter", add, "any form")
 
 		for _, c := range []client{automatic, unmarked, program} {
@@ -63,6 +63,6 @@ func TestAFullClusterRefusesOnlyTheRequestIDsThatAProgramHasChosen(t *testing.T)
 		}
 		visits, err := n.Counter("visits").Add(t.Context(), 0)
 		require.NoError(t, err)
-		require.EqualValues(t, 2+300+400+400+1, visits, "no repeat has had an effect")
+		require.EqualValues(t, 2+300+400+1, visits, "no repeat has had an effect")
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,7 +54,8 @@ func runAgedCluster(t *testing.T, v int, state []byte, want aged.Contents) {
 	c := startAlone(t, v)
 	c.Crash(0)
 	planted := plantSnapshot(t, c.Disk(0), state)
-	startAtLevel(t, c, 0, v)
+	startAtLevel(t, c, 0, version.Newest)
+	live := max(v, version.Oldest)
 	features := useLayeredFeatures(t, c.Node(0))
 
 	// The node writes a snapshot of its own once its log has grown enough.
@@ -63,25 +66,33 @@ func runAgedCluster(t *testing.T, v int, state []byte, want aged.Contents) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	c.Crash(0)
-	startAtLevel(t, c, 0, v)
-	require.NoError(t, want.Live.In(agedContents(t, c.Node(0), v).Live), "after a restart")
+	startAtLevel(t, c, 0, version.Newest)
+	require.NoError(t, want.Live.In(agedContents(t, c.Node(0), live).Live), "after a restart")
 	features.check(t, c.Node(0))
 
 	// The log starts after the planted snapshot, so the new node cannot get the state from it.
-	startAtLevel(t, c, 1, v)
+	startAtLevel(t, c, 1, version.Newest)
 	awaitSameReplicas(t, c.Node(0), c.Node(1))
 	require.Greater(t, snapshotIndex(t, c.Disk(1)), planted)
 	var backup bytes.Buffer
 	require.NoError(t, c.Node(1).Admin().Snapshot(limited(t), &backup))
-	require.NoError(t, want.Live.In(backupContents(t, backup.Bytes(), v).Live), "on the new node")
+	require.NoError(t, want.Live.In(backupContents(t, backup.Bytes(), live).Live), "on the new node")
 	features.check(t, c.Node(1))
 
 	c.Crash(0, 1)
 	var salvaged bytes.Buffer
 	_, err := recovered(t, c.Disk(1), "/data", &salvaged)
 	require.NoError(t, err)
-	require.NoError(t, want.Live.In(backupContents(t, salvaged.Bytes(), v).Live), "in the result of Recover")
+	require.NoError(t, want.Live.In(backupContents(t, salvaged.Bytes(), live).Live), "in the result of Recover")
 
+	if v < version.Third { // a backup of its own version lacks the buckets, which the expectation relies on
+		want.Durable = maps.Clone(want.Durable)
+		for name := range want.Durable {
+			if strings.HasPrefix(name, "limiter ") {
+				want.Durable[name] = want.Live[name]
+			}
+		}
+	}
 	restore := func(what string, file *bytes.Buffer, into int) {
 		next := startAlone(t, into)
 		require.NoError(t, next.Node(0).Admin().Restore(limited(t), file), what)
@@ -90,7 +101,7 @@ func runAgedCluster(t *testing.T, v int, state []byte, want aged.Contents) {
 		features.finish(t, next.Node(0))
 		next.Crash(0)
 	}
-	restore("the restored backup", &backup, v)
+	restore("the restored backup", &backup, live)
 	restore("the restored result of Recover", &salvaged, version.Newest)
 }
 

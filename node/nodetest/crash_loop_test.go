@@ -235,7 +235,7 @@ func TestTheThirdSharedCrashIsReportedWithItsRemedy(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	loops := []*crashLoop{{mode: workqueue.Volatile}}
-	for level := version.First; level <= version.Newest; level++ {
+	for level := version.Oldest; level <= version.Newest; level++ {
 		loops = append(loops, &crashLoop{level: level})
 	}
 	for _, f := range loops {
@@ -243,9 +243,6 @@ func TestTheThirdSharedCrashIsReportedWithItsRemedy(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f.start(t)
 				f.submit(heavyTask, heavyTask, heavyTask, heavyTask)
-				if f.level < version.Fifth { // it runs these one at a time after two crashes, but beside new ones
-					f.submit(heavyTask, heavyTask, heavyTask, heavyTask)
-				}
 				for f.crashes < 3 {
 					require.NotContains(t, f.log.String(), "Workers.N")
 					f.step()

@@ -77,7 +77,7 @@ func TestACarryThatCannotTravelIsDroppedAndCounted(t *testing.T) {
 	inBothModes(t, func(t *testing.T, cfg workqueue.Config) {
 		var log hookLog
 		carry := largestCarry()
-		c := nodetest.New(t, 2, withHooks(carrying(carry), log.hooks()), nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
+		c := nodetest.New(t, 2, withHooks(carrying(carry), log.hooks()))
 		n := c.Node(0)
 		q := leaveQueue(t, n, "jobs", cfg)
 		handle(t, c.Node(1), cfg, workqueue.Workers{}, succeed)
@@ -87,14 +87,10 @@ func TestACarryThatCannotTravelIsDroppedAndCounted(t *testing.T) {
 			return all[len(all)-1].task.Carry
 		}
 
-		require.Nil(t, arrives(), "at cluster version 1")
-		requireDropped(t, n, 1)
-		require.NoError(t, n.Admin().Finalize(t.Context()))
-		until(t, time.Minute, "n0 hears of the new version", func() bool { return status(t, n).ClusterVersion > 1 })
 		require.Equal(t, carry, arrives())
 		carry["k"] += "!"
 		require.Nil(t, arrives(), "one byte too many")
-		requireDropped(t, n, 2)
+		requireDropped(t, n, 1)
 	})
 }
 

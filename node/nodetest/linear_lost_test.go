@@ -49,6 +49,6 @@ func TestHistoriesCoverTheTimeBetweenLossAndExpiry(t *testing.T) {
 			return holding(h, err)
 		})
 	})
-	require.NoError(t, history.Check(&elections.log, seat{}, seat.step))
-	require.NoError(t, history.Check(&locks.log, shared{}, shared.step))
+	require.NoError(t, history.Search(&elections.log, history.MaxSteps, seat{}, seat.step))
+	require.NoError(t, history.Search(&locks.log, history.MaxSteps, shared{}, shared.step))
 }

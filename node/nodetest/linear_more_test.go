@@ -65,7 +65,7 @@ func TestSeveralLocksAtOnceAreLinearizable(t *testing.T) {
 			return holding(n.LockAll(ctx, names))
 		})
 	})
-	require.NoError(t, history.Check(log, pair{}, pair.step))
+	require.NoError(t, history.Search(log, history.MaxSteps, pair{}, pair.step))
 }
 
 // Seen to fail: with a fence that forgets every third token.
@@ -85,7 +85,7 @@ func TestTheFenceOfTheClusterIsLinearizable(t *testing.T) {
 			return told{ok: true}, err
 		})
 	})
-	require.NoError(t, history.Check(log, 0, func(highest int, a ask, got *told) (int, bool) {
+	require.NoError(t, history.Search(log, history.MaxSteps, 0, func(highest int, a ask, got *told) (int, bool) {
 		if got != nil && !got.ok {
 			return highest, a.id < highest
 		}

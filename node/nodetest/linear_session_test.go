@@ -79,7 +79,7 @@ func TestSessionsAreLinearizable(t *testing.T) {
 		})
 		look()
 	})
-	require.NoError(t, history.Check(log, true, func(open bool, a ask, got *told) (bool, bool) {
+	require.NoError(t, history.Search(log, history.MaxSteps, true, func(open bool, a ask, got *told) (bool, bool) {
 		switch a.op {
 		case "end":
 			return false, true

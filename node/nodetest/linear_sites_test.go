@@ -86,12 +86,12 @@ func TestMutexesOfAnotherSiteAreLinearizable(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	log := contendAcrossSites(t, 1, repeats(7, 140), func(x *contest, h holder, rng *rand.Rand) { x.lockTurn(h.Mutex, rng) })
-	require.NoError(t, history.Check(log, shared{}, shared.step))
+	require.NoError(t, history.Search(log, history.MaxSteps, shared{}, shared.step))
 }
 
 func TestElectionsOfAnotherSiteAreLinearizable(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	log := contendAcrossSites(t, 2, repeats(3, 140), func(x *contest, h holder, rng *rand.Rand) { x.electionTurn(h.Election, rng) })
-	require.NoError(t, history.Check(log, seat{}, seat.step))
+	require.NoError(t, history.Search(log, history.MaxSteps, seat{}, seat.step))
 }

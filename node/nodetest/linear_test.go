@@ -258,7 +258,7 @@ func TestMutexesAreLinearizable(t *testing.T) {
 	log := contend(t, 1, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		x.lockTurn(n.Mutex, rng)
 	})
-	require.NoError(t, history.Check(log, shared{}, shared.step))
+	require.NoError(t, history.Search(log, history.MaxSteps, shared{}, shared.step))
 }
 
 // Seen to fail: with a downgrade that keeps the writer's token.
@@ -307,7 +307,7 @@ func TestRWMutexesAreLinearizable(t *testing.T) {
 			x.take(object, ask{"read", id}, rng, func(ctx context.Context) (held, error) { return holding(m.RLock(ctx)) })
 		}
 	})
-	require.NoError(t, history.Check(log, shared{}, shared.step))
+	require.NoError(t, history.Search(log, history.MaxSteps, shared{}, shared.step))
 }
 
 // permits of a hold, of a semaphore that has three.
@@ -327,7 +327,7 @@ func TestSemaphoresAreLinearizable(t *testing.T) {
 			return holding(s.Acquire(ctx, permits(id)))
 		})
 	})
-	require.NoError(t, history.Check(log, uint64(0), func(now uint64, a ask, got *told) (uint64, bool) {
+	require.NoError(t, history.Search(log, history.MaxSteps, uint64(0), func(now uint64, a ask, got *told) (uint64, bool) {
 		bit, used := uint64(1)<<a.id, 0
 		for id := range 64 {
 			if now&(1<<id) != 0 {
@@ -431,5 +431,5 @@ func TestElectionsAreLinearizable(t *testing.T) {
 	log := contend(t, 4, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		x.electionTurn(n.Election, rng)
 	})
-	require.NoError(t, history.Check(log, seat{}, seat.step))
+	require.NoError(t, history.Search(log, history.MaxSteps, seat{}, seat.step))
 }

@@ -102,20 +102,6 @@ func TestMemoryBytesWaitsForAQuorumAndDelaysNoStop(t *testing.T) {
 	})
 }
 
-func TestMemoryBytesWaitsForTheClusterVersion(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var log logtest.Buffer
-		manual := nodetest.Configure(func(_ int, cfg *node.Config) { cfg.FinalizeAfter = node.FinalizeManually })
-		n := nodetest.New(t, 1, memoryBytesOn(0, &log), manual).Node(0)
-		time.Sleep(time.Minute)
-		require.Equal(t, 1, log.Count("cannot set memory_bytes"))
-		require.Regexp(t, "warning memory_setting: .*finalized", diagnosed(t, n))
-		require.NoError(t, n.Admin().Finalize(t.Context()))
-		requireMemoryBytesSoon(t, n, 150<<20)
-	})
-}
-
 func TestMemoryBytesThatAPolicyForbidsIsReportedAndRetriedSlowly(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()

@@ -238,7 +238,7 @@ func (s *transcript) outage() {
 func (s *transcript) upgrade() {
 	c, ctx := nodetest.Empty(s.t, 2), s.t.Context()
 	s.ok(c.Begin(ctx, 0))
-	s.ok(c.BeginAt(ctx, 1, version.Third))
+	s.ok(c.BeginAt(ctx, 1, version.Oldest))
 	s.ok(c.Node(0).Ready(s.within(time.Minute)))
-	s.fails("A call needs a newer build on every node")(c.Node(0).KV("").TTL(s.within(time.Minute), "color"))
+	s.fails("Finalizing needs the new build on every node")(nil, c.Node(0).Admin().Finalize(s.within(time.Minute)))
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -88,39 +87,6 @@ func TestTheLatestSettingsOutlastAPartitionOfEitherProcess(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			require.Equal(t, 2, statsOfQueue(t, q).Settings.Concurrency, "node %d was cut off", cut)
 		}
-	})
-}
-
-func TestSettingsFromBeforeAnUpgradeKeepTheirOrder(t *testing.T) {
-	testsize.Large(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := nodetest.Empty(t, 3)
-		for i := range 3 {
-			require.NoError(t, c.BeginAt(t.Context(), i, version.Second))
-		}
-		for i := range 3 {
-			require.NoError(t, c.Node(i).Ready(t.Context()))
-		}
-		for i := range 3 {
-			c.Crash(i)
-			require.NoError(t, c.BeginAt(t.Context(), i, version.Newest))
-			require.NoError(t, c.Node(i).Ready(t.Context()))
-		}
-		var q *workqueue.Queue[string]
-		for i := range 2 {
-			q = handle(t, c.Node(i), workqueue.Config{Concurrency: i + 1}, workqueue.Workers{N: 1}, succeed)
-			time.Sleep(5 * time.Second)
-		}
-		require.ErrorContains(t, q.Override(t.Context(), workqueue.Overrides{Concurrency: 9}), "version 3")
-		require.ErrorContains(t, errorOf(q.CancelAll(t.Context(), workqueue.Filter{}, "")), "version 3")
-		require.NoError(t, c.Node(0).Admin().Finalize(t.Context()))
-		time.Sleep(11 * time.Second)
-		c.Isolate(0)
-		time.Sleep(15 * time.Second)
-		c.Heal()
-		time.Sleep(30 * time.Second)
-		require.Equal(t, 2, statsOfQueue(t, q).Settings.Concurrency)
 	})
 }
 

@@ -96,11 +96,11 @@ func TestRetainedLocksStayExclusiveFencedAndOrderedUnderChaos(t *testing.T) {
 	})
 }
 
-func TestRetentionBeginsWithClusterVersionThreeAndShowsInListingsAndMetrics(t *testing.T) {
+func TestRetentionShowsInListingsAndMetrics(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u := startAtLevels(t, []int{3, 3, 2})
+		u := startAtLevels(t, []int{current, current, current})
 		n := u.Node(0)
 		useTwice := func() []lock.Owner {
 			for range 2 {
@@ -113,9 +113,6 @@ func TestRetentionBeginsWithClusterVersionThreeAndShowsInListingsAndMetrics(t *t
 			require.NoError(t, err)
 			return info.Holders
 		}
-		require.Empty(t, useTwice())
-		u.restartAt(3, 2)
-		time.Sleep(2 * upgradeWait)
 		holders := useTwice()
 		require.Len(t, holders, 1)
 		require.True(t, holders[0].Retained)

@@ -72,7 +72,7 @@ func TestANewClusterThatLosesAVoterBeforeItHasAVersionServes(t *testing.T) {
 		defer cancel()
 		_, err := u.Node(leader).KV("").Put(ctx, "first", nil)
 		require.NoError(t, err)
-		require.Equal(t, version.First, u.status(leader).ClusterVersion)
+		require.Equal(t, version.Oldest, u.status(leader).ClusterVersion)
 	})
 }
 

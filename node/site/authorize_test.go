@@ -10,24 +10,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
-	"github.com/clatter-go/clatter/workqueue"
 )
-
-func TestATaskCanBeCancelledUnderAPolicyOnceItsSiteHasLeftVersion1(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T, f *sitetest.Federation) {
-		fra := f.Add("fra", 3, 1, sitetest.Everything, oneVoter(true))
-		nyc := f.Add("nyc", 1, 1, sitetest.Everything, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
-		f.Settle()
-		ctx := within(t, time.Minute)
-		q := must(workqueue.Open[int](fra.Sites(2).At("nyc"), "shared/q", workqueue.Config{}))(t)
-		id := must(q.Submit(ctx, 1))(t)
-		require.ErrorIs(t, q.Cancel(ctx, id, ""), consensus.ErrDenied)
-		require.NoError(t, nyc.Node(0).Admin().Finalize(ctx))
-		time.Sleep(time.Second)
-		require.NoError(t, q.Cancel(ctx, id, ""))
-	})
-}
 
 func TestTheCallersGatewayAppliesItsPolicy(t *testing.T) {
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {

@@ -36,7 +36,6 @@ type gateway struct {
 
 	serving atomic.Bool               // its node is in touch with a leader
 	outage  atomic.Pointer[time.Time] // when serving was last false
-	version atomic.Int32              // of its cluster
 	stats   counters
 	pending atomic.Int64 // weight of the calls under way; see maxPending
 	watches atomic.Int64

@@ -192,8 +192,8 @@ type loopCheck struct {
 	retry  wait.Backoff
 }
 
-// checkLoop refuses a mirror that closes a loop, if a check is due. If a gateway cannot tell, as
-// one of an older release, the mirror goes on and asks again later.
+// checkLoop refuses a mirror that closes a loop, if a check is due. If a gateway cannot tell, the mirror goes on and
+// asks again later.
 func (m *mirror) checkLoop(ctx context.Context) error {
 	c := &m.loop
 	if c.passed || time.Now().Before(c.next) {

@@ -55,7 +55,7 @@ type cursor struct {
 	MirrorInfo
 	Genesis uint64 `json:"genesis,string"`
 
-	// Older releases ignore these fields, and leave them out when they write the cursor.
+	// The cursors of older releases lack these fields.
 	Term          uint64     `json:"term,omitempty"` // a Raft term of the source in which it had Rev, or an earlier one
 	Last          lastChange `json:"last,omitzero"`
 	RefusedSource sourceID   `json:"refused_source,omitzero"`

@@ -32,7 +32,7 @@
 //     over the 100 deepest durable queues and this node's volatile queues.
 //   - A queue's charts also cover an hour in steps of 15 s, and a day in steps of 5 minutes. They are kept
 //     in memory for 300 queues, which takes at most 6 MiB. Set [Config.Record] to record them without
-//     visitors. Failed attempts are counted for durable queues, from cluster version 7 on.
+//     visitors. Failed attempts are counted for durable queues.
 //   - The history keeps 20 terms for each of 500 elections. It samples the 100 most contended and those
 //     on an open page. Terms between two samples are only counted.
 //   - The last 1,000 events are kept, and a search shows the newest 200.

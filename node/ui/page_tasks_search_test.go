@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -17,14 +16,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
-	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/node/nodetest"
-	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -227,34 +222,6 @@ func TestAnActionByTextStaysWithinItsFilterAndItsCount(t *testing.T) {
 		told := log.String() + c.get("events").Body.String()
 		require.Contains(t, told, "Redrove 2 tasks")
 		require.NotContains(t, told, "secret")
-	})
-}
-
-func TestBelowVersion7TextsAreRefusedWithTheReason(t *testing.T) {
-	testsize.Medium(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New(1)
-		listen := func(addr string) (net.PacketConn, error) { return network.Listen(addr) }
-		n, err := node.Start(seam.With(t.Context(), seam.Env{BuildLevel: version.Sixth, Listen: listen}),
-			node.Config{Name: "old", Listen: "127.0.0.1:21100", Expect: 1, Logger: slog.New(slog.DiscardHandler)})
-		require.NoError(t, err)
-		defer func() { require.NoError(t, n.Close()) }()
-		require.NoError(t, n.Ready(t.Context()))
-		q, _ := settleOrders(t, n, "timeout", "refused")
-		c := newClient(t, n, Config{Authorize: AllowAll})
-
-		require.Contains(t, read[queueView](c, "queue?name=orders").NoTextSearch, "this cluster has version 6")
-		require.Len(t, read[inspect.Tally](c, "errors?queue=orders").Errors, 2)
-		for _, w := range []*httptest.ResponseRecorder{
-			c.search("search?queue=orders&order=newest", "error=time"),
-			c.search("count?queue=orders", "payload=item"),
-			c.post("tasks.delete", `{"name":"orders","tasks":{"state":"dead","error":"time","limit":2}}`),
-		} {
-			require.Equal(t, http.StatusConflict, w.Code, w.Body)
-			require.Contains(t, w.Body.String(), "version")
-		}
-		require.Equal(t, 2, deadLettersOf(t, q))
 	})
 }
 

@@ -82,7 +82,7 @@ type queuePoint struct {
 	Succeeded *float32 `json:"succeeded,omitempty"` // per second
 	Failed    *float32 `json:"failed,omitempty"`
 
-	// FailedAttempts includes those that are retried. It is nil for a volatile queue, and below cluster version 7.
+	// FailedAttempts includes those that are retried. It is nil for a volatile queue.
 	FailedAttempts *float32 `json:"failed_attempts,omitempty"`
 }
 

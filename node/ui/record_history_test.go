@@ -175,8 +175,7 @@ func failTwice(t *testing.T, n *node.Node, name string, mode workqueue.Mode) {
 func TestRetriedAttemptsAreChartedWhereTheyAreCounted(t *testing.T) {
 	testsize.Medium(t)
 	inFakeTime(t, func(t *testing.T) {
-		manual := nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })
-		n := nodetest.New(t, 1, manual).Node(0)
+		n := nodetest.New(t, 1).Node(0)
 		c := newClient(t, n, Config{Record: true})
 		requireUnknown := func(queue string) {
 			t.Helper()
@@ -188,9 +187,6 @@ func TestRetriedAttemptsAreChartedWhereTheyAreCounted(t *testing.T) {
 			}
 		}
 
-		failTwice(t, n, "old", workqueue.Durable)
-		requireUnknown("name=old")
-		require.NoError(t, n.Admin().Finalize(t.Context()))
 		failTwice(t, n, "fast", workqueue.Volatile)
 		requireUnknown("name=fast&kind=volatile")
 

@@ -16,8 +16,8 @@
 //
 // A handler that has waited in a flush for a second stores a third key, which expires after 10 s. While it
 // exists, relays on all nodes submit that queue's rows with a handler's headroom, whoever inserted them.
-// They do so from cluster version 7, and only while the queue has no ready task. The handler's node needs
-// write access to the outbox's name, and the relay read access to the queue.
+// They do so only while the queue has no ready task. The handler's node needs write access to the outbox's name, and
+// the relay read access to the queue.
 //
 // [manual]: https://github.com/clatter-go/clatter/blob/main/docs/guides/outbox.md
 package outbox

@@ -10,8 +10,7 @@ import (
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
-// headerID is the ID of the row that describes the table. Its task column holds the outbox's name. Its
-// batch must be 0, because relays of release 9b500a6 read it with the waiting rows.
+// headerID is the ID of the row that describes the table. Its task column holds the outbox's name. Its batch is 0.
 const headerID = -1
 
 // header is the content of that row.

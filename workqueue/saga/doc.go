@@ -46,16 +46,16 @@
 //
 // # A full cluster
 //
-// A step that is refused at a limit of the cluster loses no attempt. In a full store Start is refused, and
-// from cluster version 3 on, steps continue in the limit's headroom. If a backlog uses that up too, workers
-// log a warning and continue as finished runs expire. That can take dozens of times Config.Retain if states
-// grow by kilobytes; raise the limit to end it. A run that gets stuck meanwhile may show only as a dead task.
+// A step that is refused at a limit of the cluster loses no attempt. In a full store Start is refused, and steps
+// continue in the limit's headroom. If a backlog uses that up too, workers log a warning and continue as finished
+// runs expire. That can take dozens of times Config.Retain if states grow by kilobytes; raise the limit to end it. A
+// run that gets stuck meanwhile may show only as a dead task.
 //
 // Runs that wait keep their memory. So once accepted work has filled memory_bytes, workers hold back
 // the runs that have yet to begin their first long wait: a Delay of an hour or more, or a signal
-// without a Delay. That leaves room for signals and aborts, from cluster version 7 on. A run that is held
-// back has no worker and keeps its deadline. It continues within 30 s of that wait's signal, an abort, or the
-// return of room, and its Delay has not begun. A few such runs still advance as others finish.
+// without a Delay. That leaves room for signals and aborts. A run that is held back has no worker and keeps its
+// deadline. It continues within 30 s of that wait's signal, an abort, or the return of room, and its Delay has not
+// begun. A few such runs still advance as others finish.
 //
 // Runs can use up the room for signals if they grow after that wait, or by tens of kilobytes on many workers
 // at once. So can a saga with too few runs to count as a backlog, if other work has filled the cluster. An

@@ -17,7 +17,7 @@ type plan struct {
 	Stage    stage             `msgpack:"stage,omitempty"`
 	Due      time.Time         `msgpack:"due,omitempty"` // when the current step's wait ends; zero: only with a signal
 
-	// Release 9b500a6 drops these when it rewrites the record. Signals then count as sent in time, and optional.
+	// Records of release 9b500a6 lack these. Their signals count as sent in time, and optional.
 	Requires uint64           `msgpack:"requires,omitempty"` // bit i: step i fails without its signal
 	Arrived  map[string]int64 `msgpack:"arrived,omitempty"`  // when early signals did, by step, in Unix nanoseconds
 }

@@ -46,9 +46,9 @@ func (s *Shard) Owns(key string) bool {
 	return placement.Index(key, s.term.count) == s.Index()
 }
 
-// Token returns the fencing token, which is larger than that of all earlier owners of this shard and,
-// from cluster version 4 on, of each of its keys. Fence by key if the group may be resized. The tokens of
-// two shards that run at the same time are not comparable.
+// Token returns the fencing token, which is larger than that of all earlier owners of this shard and of each of its
+// keys. Fence by key if the group may be resized. The tokens of two shards that run at the same time are not
+// comparable.
 func (s *Shard) Token() lock.Token { return s.hold.Token() + s.term.shift.Offset }
 
 // Guard lets [kv.Guard] make a write depend on this ownership. In an orderly hand-over it holds

@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
@@ -70,23 +69,17 @@ type obstacles struct {
 // add records the stuck functions of a node, and counts them against its cap.
 func (o obstacles) add(s *state, n *placement.Node) {
 	m := s.members[n.Name]
-	overdue := slices.Clone(m.Overdue)
 	for shard, t := range m.Troubles {
 		switch {
-		case t.State != Stuck:
-		case !t.Locked:
-			if !slices.Contains(overdue, shard) { // older builds report only the state
-				overdue = append(overdue, shard)
-			}
-		case m.Cap == 0:
+		case t.State != Stuck || !t.Locked || m.Cap == 0:
 		case s.has(shard) && placement.Matches(m.Labels, s.definition(shard).Labels):
 			o.stays[shard] = n.Name
 		default:
 			n.Used++
 		}
 	}
-	for _, shard := range overdue {
+	for _, shard := range m.Overdue {
 		o.avoids[shard] = append(o.avoids[shard], n.Name)
 	}
-	n.Overdue = len(overdue)
+	n.Overdue = len(m.Overdue)
 }

@@ -114,12 +114,3 @@ func TestTheTokensOfAResizedGroupRiseAfterItIsDeleted(t *testing.T) {
 		f.requireCounts(4)
 	})
 }
-
-func TestTokensAreThoseOfTheLocksWhileOlderBuildsCanTakePart(t *testing.T) {
-	inFleet(t, 1, shard.Config{Count: 4}, func(f *fleet) {
-		f.start(0)
-		f.churn("3")
-		f.resize(2)
-		require.EqualValues(f, 2, f.tokens["0"])
-	}, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/forming"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -62,8 +63,8 @@ type bootstrapHold struct {
 // reason returns why no cluster may be bootstrapped now, or nil.
 //
 // A living peer that names a cluster holds the bootstrap for as long as it lives. A peer that has
-// announced nothing may be about to name one, because nodes of the first release join gossip
-// before they read their directory. It may also never run consensus, so that wait is bounded.
+// announced nothing is still starting, and may be about to name one. It may also never run
+// consensus, so that wait is bounded.
 func (h *bootstrapHold) reason(peers []config.Peer, now time.Time) error {
 	if err := clusterInSight(peers); err != nil {
 		return err
@@ -101,21 +102,27 @@ func (f *Bootstrapper) refusal() error {
 
 // lockedOut returns an error if a peer has refused this node's build. That peer belongs to a cluster, although
 // gossip cannot show it. The error lasts until a restart, because silence does not prove that the cluster has ended.
-// The node may still join a cluster that accepts it.
+// The node may still join a cluster that accepts it. A member that this node has refused for its older build
+// holds the bootstrap too, for as long as it answers.
 func (f *Bootstrapper) lockedOut() error {
-	if f.cfg.Transport.TooOld() == nil {
-		return nil
+	switch {
+	case f.cfg.Transport.TooOld() != nil:
+		return errLockedOut
+	case hidden.Of(f.cfg.Transport).OlderPeer() != nil:
+		return errOlderCluster
 	}
-	return errLockedOut
+	return nil
 }
+
+var errOlderCluster = errors.New("nodes of an older release are running, so this node bootstraps no cluster beside them")
 
 var errLockedOut = errors.New("a cluster has refused this node because its build is too old, so it bootstraps no other: " +
 	"upgrade it, or restart it if that cluster has stopped for good or is not the one to join")
 
-// noteObjection keeps it for Why if a peer has answered a proposal with errLockedOut. It delays nothing.
+// noteObjection keeps it for Why if a peer has answered a proposal with an error of lockedOut. It delays nothing.
 func (f *Bootstrapper) noteObjection(peer string, err error) {
-	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Message == errLockedOut.Error() {
-		why := fmt.Errorf("%s takes no part in the bootstrap, and says: %w", peer, errLockedOut)
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && (remote.Message == errLockedOut.Error() || remote.Message == errOlderCluster.Error()) {
+		why := fmt.Errorf("%s takes no part in the bootstrap, and says: %s", peer, remote.Message)
 		f.objection.Store(&delay{why, time.Now().Add(callHold)})
 	}
 }

@@ -35,7 +35,5 @@
 //     considers them lost only after a renewal of no sessions, which never overtakes, has been answered.
 //   - Renewals may overlap. Each answer counts from its own request (protocol 20).
 //
-// The leader's welcome carries a random ticket, by which the second stream names the first. A leader of
-// the first two releases gives none, and serves both streams in one queue. A client of those releases
-// ignores the ticket and keeps one stream.
+// The leader's welcome carries a random ticket, by which the second stream names the first.
 package client

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"context"
 	"flag"
 	"slices"
 	"sync"
@@ -14,9 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
-	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -66,20 +63,5 @@ func TestANodeWithoutAReplicaWritesAgainAsSoonAsAVoterDoes(t *testing.T) {
 	for name, took := range map[string][]time.Duration{"voter": voters, "node without a replica": outsiders} {
 		slices.Sort(took)
 		t.Logf("%s: p50 %v, p90 %v, slowest %v", name, took[len(took)/2], took[len(took)*9/10], took[len(took)-1])
-	}
-}
-
-func TestVotersOfTheFirstReleaseArePolledForTheNextLeader(t *testing.T) {
-	testsize.Large(t)
-	t.Parallel()
-	for round := range *failovers {
-		voter, outsider := failover(t, round, func(n *enginetest.Node) {
-			n.Config.Transport.Answer(protocol.MethodNextLeader, func(context.Context, transport.Peer, []byte) ([]byte, error) {
-				return nil, &transport.RemoteError{Code: transport.NotFound}
-			})
-		})
-		if voter < 2*config.LAN.ElectionTimeout() {
-			assert.Less(t, outsider, voter+60*time.Millisecond)
-		}
 	}
 }

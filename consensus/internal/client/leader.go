@@ -24,7 +24,7 @@ func (c *Client) askWhoLeads(ctx context.Context, except string) {
 }
 
 // awaitSuccessor has the other voters report a leader after the term of l as soon as they know one,
-// until ctx ends. It polls a voter of the first release, which cannot do that.
+// until ctx ends. It polls a voter whose answer has failed.
 func (c *Client) awaitSuccessor(ctx context.Context, l *RemoteLink) {
 	h := c.host.Hash()
 	req := binary.AppendUvarint(h[:], l.term.Load())

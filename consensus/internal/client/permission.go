@@ -26,14 +26,14 @@ func (c *Client) permittedCommand(cmd *command.Cmd) error {
 	}
 	if cmd.Op.Batched() {
 		cmd.DenyParts(func(part command.Cmd) string {
-			if denied := c.cfg.Access.Request(c.cfg.Access.Self(), c.cfg.Access.Command(part, version.Second)); denied != nil {
+			if denied := c.cfg.Access.Request(c.cfg.Access.Self(), c.cfg.Access.Command(part, version.Oldest)); denied != nil {
 				return outcome.DeniedText(denied)
 			}
 			return ""
 		})
 		return nil
 	}
-	return c.permitted(c.cfg.Access.Command(*cmd, version.Second))
+	return c.permitted(c.cfg.Access.Command(*cmd, version.Oldest))
 }
 
 func (c *Client) permittedQuery(q *command.Query) error {

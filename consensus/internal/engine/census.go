@@ -22,7 +22,6 @@ import (
 )
 
 // methodCensus takes the genesis hash and the caller's forming.Report, and answers with the callee's.
-// Earlier releases answer NotFound, which prevents a revival.
 const methodCensus = "seats/census"
 
 // maxKnown limits census.known. A node that has reached it objects to a revival.
@@ -191,7 +190,7 @@ func (e *Engine) takeCensus(ctx context.Context, probe bool) ([]forming.Report, 
 		if errs[i] == nil {
 			reports = append(reports, answers[i])
 		} else if !p.NonVoter {
-			return nil, fmt.Errorf("%s does not answer, or runs an older build", p.Name)
+			return nil, fmt.Errorf("%s does not answer", p.Name)
 		}
 	}
 	e.census.adoptSilence(reports...)

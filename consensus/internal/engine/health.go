@@ -18,8 +18,7 @@ import (
 
 const (
 	// methodHealth takes the genesis hash, as an ID request whose id is the caller's scheduling delay in
-	// ns, and answers a quorumReport. Older builds send 0 and ignore the id.
-	// A build that lacks the method refuses it, which still shows that the node is there.
+	// ns, and answers a quorumReport.
 	methodHealth = "consensus/health"
 
 	healthEvery = 2 * time.Second
@@ -36,9 +35,9 @@ type quorumReport struct {
 	tolerates int
 	voters    []string
 	standbys  []string
-	late      lag.Late // the voter with the longest scheduling delay; zero from older builds
+	late      lag.Late // the voter with the longest scheduling delay
 
-	seedReason string // see Engine.seedReason; "" from older builds
+	seedReason string // see Engine.seedReason
 }
 
 // describes reports whether r is a recent report about the leader that s names. r may be nil.

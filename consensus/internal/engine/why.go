@@ -24,7 +24,7 @@ func (e *Engine) why() error {
 		return err
 	}
 	if e.driver.Linked() {
-		return nil
+		return e.belowOldest()
 	}
 	why, advice := e.missing()
 	if e.cfg.Barred != nil {

@@ -11,9 +11,9 @@ import (
 
 const maxBytes = 256
 
-// Join returns prefix+name. A name that is too long for that, or is not valid text, is replaced by
+// Of returns prefix+name. A name that is too long for that, or is not valid text, is replaced by
 // "#" and a hash of it. So is one that begins with "#", so that two names never share a result.
-func Join(prefix, name string) string {
+func Of(prefix, name string) string {
 	if len(prefix)+len(name) <= maxBytes && utf8.ValidString(name) &&
 		!strings.ContainsFunc(name, unicode.IsControl) && !strings.HasPrefix(name, "#") {
 		return prefix + name

@@ -55,8 +55,8 @@ const (
 	FrameExpress
 )
 
-// FeatureProgress is the bit with which a node says that it reads FrameProgress. The first release
-// neither sends nor reads features.
+// FeatureProgress is the bit with which a node says that it reads FrameProgress. Only build level 8 still looks at
+// it.
 const FeatureProgress = 1
 
 const (

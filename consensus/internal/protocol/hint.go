@@ -62,7 +62,7 @@ func (p *LeaderHint) Read() (term uint64, leader string, changed <-chan struct{}
 const MethodLeader = "consensus/leader"
 
 // MethodNextLeader takes the genesis hash and a term, as a varint. It is answered like MethodLeader,
-// but not before the hint names a leader of a later term. The first release does not have it.
+// but not before the hint names a leader of a later term.
 const MethodNextLeader = "consensus/next-leader"
 
 // NewLeaderHint returns a hint that names no leader.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	corevoters "github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
@@ -47,12 +48,13 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 		}
 		dead, leaves := voters[0], voters[1]
 		dead.Kill()
-		for said := voter.LeaveUnderWay; said != voter.LeaveDone; time.Sleep(100 * time.Microsecond) {
+		for said := corevoters.HandingOver; said != corevoters.Released; time.Sleep(100 * time.Microsecond) {
 			from := transport.Peer{Name: leaves.Config.Name, Boot: leaves.Config.Boot}
-			b, err := lead.Server().AnswerLeave(t.Context(), from, voter.AppendIDRequest(v.Hash(), leaves.Replica().ID()))
+			req := append(voter.AppendIDRequest(v.Hash(), leaves.Replica().ID()), byte(voter.LeaveDrained))
+			b, err := lead.Server().AnswerDepart(t.Context(), from, req)
 			require.NoError(t, err)
-			said = b[0]
-			require.NotEqual(t, voter.LeaveKept, said)
+			said = corevoters.Verdict(b[0])
+			require.NotContains(t, []corevoters.Verdict{corevoters.Kept, corevoters.KeptQuorum}, said)
 		}
 		leaves.Kill()
 		ctx, cancel := enginetest.Within(time.Minute)

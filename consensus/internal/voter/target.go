@@ -28,9 +28,7 @@ func (v *Voter) targetVoters(view *voters.View) int {
 	}
 	add(view.Self, v.cfg.Boot, v.votersSetting)
 	for _, p := range v.cfg.Roster.Peers() {
-		if p.BuildLevel != 0 { // the first release does not announce its setting
-			add(p.RaftID, p.Boot, int(p.Voters))
-		}
+		add(p.RaftID, p.Boot, int(p.Voters))
 	}
 	if len(settings) == 0 {
 		return config.DefaultVoters

@@ -17,8 +17,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/wire"
-	"github.com/clatter-go/clatter/transport"
 )
 
 // manyWatchers is so many that overflowHistory makes too few changes to wake them all.
@@ -144,36 +142,5 @@ func TestProgressDoesNotSkipEventsThatASlowWatcherHasNotReceived(t *testing.T) {
 				}
 			}
 		}
-	})
-}
-
-func TestANodeOfTheFirstReleaseGetsMarksInsteadOfProgressFrames(t *testing.T) {
-	testsize.Medium(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := voterAndOutsider(t)
-		defer c.Stop()
-		voter := c.Nodes[0]
-		_, _, stop := watchQuietKeys(t, voter)
-		defer stop()
-		st, err := c.Nodes[1].Config.Transport.Open(t.Context(), voter.Config.Name, transport.ClassWatch)
-		require.NoError(t, err)
-		defer st.Cancel()
-		request := protocol.WatchRequest{Subject: protocol.Subject{Topic: command.TopicKeys, Name: "quiet"}, Now: true}
-		frames := wire.AppendFrame(nil, protocol.FrameWatch, protocol.AppendHello(nil, voter.Replica().Hash(), nil))
-		require.NoError(t, st.WriteFrames(wire.AppendFrame(frames, protocol.FrameFollow, protocol.AppendWatch(nil, 1, request))))
-		require.NoError(t, st.SetReadDeadline(time.Now().Add(protocol.MarkInterval/2)))
-		mark := func() command.Rev {
-			typ, payload, err := st.ReadFrame()
-			require.NoError(t, err)
-			require.Equal(t, protocol.FrameNews, typ)
-			p := protocol.Parser{Rest: payload}
-			_, updates, err := p.Updates()
-			require.NoError(t, err)
-			return updates[0].Rev
-		}
-		first := mark()
-		overflowHistory(t, voter)
-		require.Greater(t, mark(), first)
 	})
 }

@@ -53,7 +53,6 @@ var peers = [...]struct {
 	// These concern only the caller. Their handlers ignore its wish to vote if it may not.
 	{"seats/shortfall", Cluster, "", Vote, Nothing},
 	{"seats/depart", Cluster, "", Vote, Nothing},
-	{"seats/leave", Cluster, "", Vote, Nothing},
 
 	// The callee logs an act under the name of the caller.
 	{"node/audit", Cluster, "", Vote, Nothing},

@@ -13,9 +13,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/clatter-go/clatter/internal/test/kit/exports"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 const module = "github.com/clatter-go/clatter"
@@ -63,31 +60,28 @@ func (b *build) modules(t *testing.T) (dirs []string) {
 // unpublished matches the paths that users cannot import.
 var unpublished = regexp.MustCompile(`(^|/)(internal|cmd|testdata|robfigtest)(/|$)`)
 
-func TestTheExportedNamesOfAReleaseRemain(t *testing.T) {
+// A test in package tidy holds each build's api.txt to its source.
+func TestTheDocumentedNamesOfThePreviousReleaseRemain(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r *build) {
-		list := func(b *build) (all []string) {
-			for _, dir := range slices.DeleteFunc(r.modules(t), unpublished.MatchString) {
-				facts, err := exports.List(filepath.Join(b.dir, dir), "./...")
-				require.NoError(t, err)
-				all = append(all, facts...)
-			}
-			return all
-		}
-		requireKept(t, list(r), list(checkout), "node.Start func", "node.Config field", "type Node pointer method")
+	lines := func(path string) []string { return strings.Split(strings.TrimSpace(string(readFile(t, path))), "\n") }
+	names := func(b *build) []string { return lines(filepath.Join(b.dir, "internal/test/tidy/testdata/api.txt")) }
+	mayGo := lines("testdata/undocumented.txt")
+
+	everyRecentRelease(t, func(t *testing.T, r *build) {
+		promised := slices.DeleteFunc(names(r), func(fact string) bool {
+			name, _, _ := strings.Cut(fact, " ")
+			return slices.Contains(mayGo, name)
+		})
+		requireKept(t, promised, names(checkout), "node.Start func", "node.Config.Dir ", "node.Node.Ready ")
 	})
 }
 
-var (
-	exampleFile = regexp.MustCompile(`^examples/.*\.go$|example[^/]*_test\.go$`)
-	fenceSchema = regexp.MustCompile("(?ms)^const schema = `.*?;`$")
-)
+var exampleFile = regexp.MustCompile(`^examples/.*\.go$|example[^/]*_test\.go$`)
 
-// The examples stand for a user's module, which began with the release and its dependencies. With
-// -short they are only compiled, because linking them takes much longer.
+// The examples stand for a user's module, which began with the release and its dependencies.
 func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r *build) {
+	everyRecentRelease(t, func(t *testing.T, r *build) {
 		user, modules := t.TempDir(), r.modules(t)
 		write := func(file string, text []byte) {
 			require.NoError(t, os.MkdirAll(filepath.Join(user, path.Dir(file)), 0o700))
@@ -102,9 +96,6 @@ func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 			if !strings.HasSuffix(file, "_test.go") || !unpublished.MatchString(file) && strings.Contains(string(text), "\nfunc Example") {
 				write(file, text)
 			}
-		}
-		if r.level < version.Sixth { // one example uses a constant of the test beside it
-			write("consensus/lock/schema_test.go", append([]byte("package lock_test\n"), fenceSchema.Find(readFile(t, filepath.Join(r.dir, "consensus/lock/fence_sql_test.go")))...))
 		}
 		write("go.mod", readFile(t, filepath.Join(r.dir, "go.mod")))
 		write("go.sum", append(readFile(t, filepath.Join(r.dir, "go.sum")), readFile(t, filepath.Join(checkout.dir, "go.sum"))...))

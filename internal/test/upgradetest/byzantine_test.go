@@ -119,7 +119,7 @@ func fillByzantine(t *testing.T, r *build) (young, grown *bftCluster) {
 // The subtests run in turn, because the copies of a cluster have the same addresses.
 func TestTheByzantineClusterOfAReleaseContinues(t *testing.T) {
 	slow(t)
-	eachRelease(t, func(t *testing.T, r *build) {
+	everyRelease(t, func(t *testing.T, r *build) {
 		if r.level < version.Second {
 			t.Skip("the release has no Byzantine mode")
 		}
@@ -160,6 +160,9 @@ func TestTheByzantineClusterOfAReleaseContinues(t *testing.T) {
 			c.start(four(checkout), "-new", "-import")
 			c.verify(checkout, "imported")
 		})
+		if r.level < version.Oldest {
+			return
+		}
 		t.Run("mixed replicas and the release's client", func(t *testing.T) {
 			c := grown.copy(t)
 			c.start([]*build{r, checkout, r, checkout})

@@ -27,18 +27,8 @@ func TestAStuckClusterDrainsAfterItsUpgradeAndSoDoesItsBackup(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	all[0].must("backup", backup)
 
-	for i, p := range all {
-		if i != 1 { // that one is killed
-			p.leave()
-		}
-		p.restart(checkout)
-		startStuckWorker(t, p)
-		requireAgreement(t, all)
-	}
-	awaitVersion(t, all, r.level)
-
-	eventually(t, "the finalization", func() bool { return all[0].fails("finalize") == nil })
-	awaitVersion(t, all, version.Newest)
+	restartAll(t, all)
+	all[0].must("mail work")
 	requireDrained(t, all[0], tasks)
 	requireAgreement(t, all)
 	killAll(all)

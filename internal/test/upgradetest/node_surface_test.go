@@ -18,15 +18,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
-
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 var documentedRoute = regexp.MustCompile(`(?m)^\s+(/[a-z/]+)(?: .*)?$`)
 
 func TestTheRoutesMetricsAndVariablesOfAReleaseRemain(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r *build) {
+	everyRecentRelease(t, func(t *testing.T, r *build) {
 		routes := documentedRoute.FindAllStringSubmatch(run(t, "go", "-C", r.dir, "doc", "./node", "Node.Handler"), -1)
 		list := func(b *build) []string {
 			// A leader with followers and data of every feature serves the most.
@@ -41,16 +39,9 @@ func TestTheRoutesMetricsAndVariablesOfAReleaseRemain(t *testing.T) {
 			for _, route := range routes {
 				facts = append(facts, describeRoute(t, url, route[1])...)
 			}
-			if r.level >= version.Third {
-				facts = slices.Concat(facts, answer[[]string](p, "settings"), describeSchema(t, answer[[]byte](p, "schema")))
-			}
-			return facts
+			return slices.Concat(facts, answer[[]string](p, "settings"), describeSchema(t, answer[[]byte](p, "schema")))
 		}
-		prefixes := []string{"route", "field /", "field populated", "event", "metric", "label"}
-		if r.level >= version.Third {
-			prefixes = append(prefixes, "proto", "setting")
-		}
-		requireKept(t, list(r), list(checkout), prefixes...)
+		requireKept(t, list(r), list(checkout), "route", "field /", "field populated", "event", "metric", "label", "proto", "setting")
 	})
 }
 

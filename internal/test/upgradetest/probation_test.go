@@ -12,10 +12,7 @@ import (
 
 func TestAnUpgradeAndAFinalizationDuringAProbationKillNoTask(t *testing.T) {
 	slow(t)
-	everyLowerRelease(t, func(t *testing.T, r *build) {
-		if r.level < version.Fifth {
-			t.Skip("the release has no probations")
-		}
+	everyPreviousRelease(t, func(t *testing.T, r *build) {
 		all := r.start(t, 3)
 		worker := all[2]
 		awaitHeld := func(n int) {

@@ -15,7 +15,7 @@ import (
 )
 
 // Build level 3 cannot read a snapshot or backup that has a schedule and more than 64 KiB of
-// tasks, although what it writes is whole. These tests follow the steps in docs/releases/before-0.5.md.
+// tasks, although what it writes is whole. These tests follow the steps in docs/releases/older-releases.md.
 
 const (
 	// unreadable is part of the error with which the release refuses such a state.
@@ -67,47 +67,6 @@ func replicas(all []*process) []*process {
 	})
 }
 
-// nextToUpgrade picks a node without a replica, or else a standby, or else a follower, or else the
-// leader. In that order every slot that becomes free goes to an upgraded node, which can read the
-// snapshot that it is then sent.
-func nextToUpgrade(old []*process) *process {
-	s := old[0].status()
-	rank := func(p *process) int {
-		switch {
-		case p.name == s.Leader:
-			return 3
-		case slices.Contains(s.Voters, p.name):
-			return 2
-		case slices.Contains(s.Standbys, p.name):
-			return 1
-		}
-		return 0
-	}
-	return slices.MinFunc(old, func(a, b *process) int { return rank(a) - rank(b) })
-}
-
-// rollOffThird upgrades every node under load, and returns how often the load has incremented the counter "rounds".
-func rollOffThird(t *testing.T, all []*process) (rounds int) {
-	journal := writeFile(t, "journal", "")
-	for _, p := range all {
-		p.must("load", journal, "100ms")
-	}
-	for old := slices.Clone(all); len(old) > 0; {
-		p := nextToUpgrade(old)
-		old = slices.DeleteFunc(old, func(other *process) bool { return other == p })
-		rounds += p.number("stop-load") // fails if any call has failed
-		p.leave()
-		p.restart(checkout)
-		p.must("schedule")
-		p.must("load", journal, "100ms")
-	}
-	for _, p := range all {
-		rounds += p.number("stop-load")
-		require.NotContains(t, p.logged(), unreadable, p.name)
-	}
-	return rounds
-}
-
 // restored returns a node of a new cluster that has restored the backup.
 func restored(t *testing.T, backup string) *process {
 	p := checkout.start(t, 1)[0]
@@ -124,10 +83,10 @@ func TestALargeClusterOfTheThirdReleaseIsUpgradedRestartedAndRestored(t *testing
 	old := contents{tasks: tasks, ticks: all[0].number("ticks")}
 	all[0].must("backup " + before)
 
-	rounds := rollOffThird(t, all)
-	awaitVersion(t, all, version.Third)
-	current := contents{tasks: tasks, ticks: all[0].number("ticks"), rounds: rounds}
-	require.Greater(t, current.ticks, old.ticks)
+	all[0].must("add rounds")
+	restartAll(t, all)
+	awaitVersion(t, all, version.Oldest)
+	current := contents{tasks: tasks, ticks: all[0].number("ticks"), rounds: 1}
 	all[0].requireContents(current)
 
 	all[0].must("finalize")
@@ -148,16 +107,6 @@ func TestALargeClusterOfTheThirdReleaseIsUpgradedRestartedAndRestored(t *testing
 	p.must("schedule")
 	eventually(t, "further ticks", func() bool { return p.number("ticks") > current.ticks })
 	require.Equal(t, tasks, p.number("drain"))
-}
-
-func TestAThirdReleaseClusterWithoutDisksIsUpgradedUnderLoad(t *testing.T) {
-	slow(t)
-	all := startThird(t, 4, enoughTasks, "-dir", "")
-	for range 3 {
-		all[0].must("bulk") // so that the log is compacted, and each restarted node needs a snapshot
-	}
-	rounds := rollOffThird(t, all)
-	all[0].requireContents(contents{tasks: enoughTasks, ticks: 1, rounds: rounds})
 }
 
 func TestDirectoriesThatTheThirdReleaseCannotReadOpenWhole(t *testing.T) {
@@ -181,27 +130,6 @@ func TestDirectoriesThatTheThirdReleaseCannotReadOpenWhole(t *testing.T) {
 	requireAgreement(t, all)
 }
 
-func TestAThirdReleaseNodeThatFailedOnASentSnapshotRecoversByAnUpgrade(t *testing.T) {
-	slow(t)
-	all := startThird(t, 4, enoughTasks)
-	snapshot(t, all...)
-	standby := all[3]
-	standby.kill()
-	standby.args = append(standby.args, "-dir", t.TempDir()) // its disk is replaced
-	require.NoError(t, standby.start(third()))
-	eventually(t, "the end of the replica", func() bool {
-		err := standby.fails("status")
-		return err != nil && strings.Contains(err.Error(), unreadable)
-	})
-	standby.must("add rounds") // it goes on as a client
-
-	standby.leave()
-	standby.restart(checkout)
-	eventually(t, "a replica", func() bool { return standby.status().Applied > 0 })
-	requireAgreement(t, all)
-	standby.requireContents(contents{tasks: enoughTasks, rounds: 1})
-}
-
 func TestAThirdReleaseClusterThatWasScaledToZeroReturnsFromItsStore(t *testing.T) {
 	slow(t)
 	all := startThird(t, 3, enoughTasks, "-dir", "", "-backup-dir", t.TempDir())
@@ -221,26 +149,4 @@ func TestAThirdReleaseClusterThatWasScaledToZeroReturnsFromItsStore(t *testing.T
 
 	restartAll(t, all)
 	all[0].requireContents(want)
-}
-
-// Apply decodes a backup, so replicas of both builds must agree on whether it can be read.
-func TestARestoreDuringAnUpgradeFromTheThirdReleaseKeepsTheReplicasEqual(t *testing.T) {
-	slow(t)
-	backup := filepath.Join(t.TempDir(), "backup")
-	all := startThird(t, 3, enoughTasks)
-	all[0].must("backup " + backup)
-	all[0].must("add rounds")
-	old, current := all[0], all[2]
-	current.leave()
-	current.restart(checkout)
-
-	require.ErrorContains(t, old.fails("restore "+backup), unreadable)
-	current.requireContents(contents{tasks: enoughTasks, rounds: 1})
-	current.must("restore " + backup)
-	// The ticks may have a gap, because the schedule runs during the restore: see "Restore" in docs/runbooks/lost-data.md.
-	// None may be stored twice, because the restore also removes the task of a tick that is submitted again.
-	old.must("ticks with-gaps")
-	require.Equal(t, enoughTasks, old.number("tasks"))
-	require.Zero(t, old.number("count rounds"))
-	requireAgreement(t, all)
 }

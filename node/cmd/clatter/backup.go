@@ -82,7 +82,7 @@ type savedBackup struct {
 }
 
 func (a *app) saveBackup(ctx context.Context, path string, force, stale bool) error {
-	connect, snapshot := a.connect, (*node.Admin).Snapshot
+	connect, snapshot := a.connectAtAnyVersion, (*node.Admin).Snapshot
 	if stale {
 		connect, snapshot = a.join, (*node.Admin).SnapshotStale
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -63,29 +62,6 @@ func TestAStuckClusterIsReportedThroughAnyNodeAfterChangesOfLeader(t *testing.T)
 		require.Equal(p, "crawl", p.finding(worker, "memory_stuck").Subject)
 		require.Equal(p, "crawl", p.finding(p.pods[2], "memory_stuck").Subject)
 	})
-}
-
-func TestAdviceDrainsAStuckClusterOfAnOlderVersion(t *testing.T) {
-	testsize.Large(t)
-	for _, level := range []int{version.Second, version.Sixth} {
-		t.Run(fmt.Sprint(level), func(t *testing.T) {
-			onPlatform(t, func(p *platform) {
-				p.buildLevel = level
-				c := p.tightCluster(1)
-				q := c.queue("mail", workqueue.Config{})
-				tasks := c.fillQueue(c.accepted(), q)
-				c.handle(q, func(ctx context.Context, _ *bulkTask) error {
-					_, err := c.first.KV("").Put(ctx, "last", make([]byte, 2*bulkBytes))
-					return failSlowly(err)
-				})
-
-				f := c.awaitStuck()
-				require.Equal(p, "mail", f.Subject)
-				p.follow(f)
-				c.requireDrains(q, tasks)
-			})
-		})
-	}
 }
 
 func TestAStuckClusterNamesWhatHoldsItsMemory(t *testing.T) {

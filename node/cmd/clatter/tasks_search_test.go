@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -120,21 +119,5 @@ func TestARedriveByTextLeavesExpiredTasksOutOfItsCount(t *testing.T) {
 		require.Equal(p, []string{expired}, m.kept("dead"))
 		require.Equal(p, "Redrove 1 task.\n",
 			m.exits(exitOK, "tasks", "redrive", "mail", "--payload=ada", "--expired", "-y").stdout)
-	})
-}
-
-func TestAnOlderClusterCountsErrorsAndRefusesTexts(t *testing.T) {
-	onPlatform(t, func(p *platform) {
-		p.buildLevel = version.Sixth
-		m := newMailRig(p)
-		dead := m.attempt("to ada", dies("refused"))
-
-		require.Regexp(p, `\n1 +refused\n`, m.exits(exitOK, "tasks", "errors", "mail").stdout)
-		for _, verb := range []string{"list", "purge", "redrive", "cancel"} {
-			require.Contains(p, m.exits(exitConflict, "tasks", verb, "mail", "--error=other", "-y").stderr, "version")
-		}
-		m.exits(exitConflict, "tasks", "follow", "mail")
-		m.exits(exitConflict, "schedules", "runs", "mail", "digest")
-		require.Equal(p, []string{dead}, m.kept("dead"))
 	})
 }

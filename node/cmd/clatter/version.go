@@ -44,8 +44,8 @@ func versionCommand(a *app) *cobra.Command {
 version and, for each member, its version of the library and its build level,
 which is the highest cluster version it supports.
 
-The library version ("library_versions" in JSON) is missing for a member that is below
-build level 5 or does not answer, and under a policy if you lack the permission monitor.
+The library version ("library_versions" in JSON) is missing for a member that does not
+answer, and under a policy if you lack the permission monitor.
 A commit without a tag has a Go pseudo-version, and a module that is replaced by a
 directory shows (devel).`,
 		GroupID: groupOperate,
@@ -56,7 +56,7 @@ directory shows (devel).`,
 			if clientOnly || len(a.seeds()) == 0 {
 				return a.print(info, own)
 			}
-			n, err := a.connect(cmd.Context())
+			n, err := a.connectAtAnyVersion(cmd.Context())
 			var raft node.Status
 			if err == nil {
 				raft, err = a.doctor(n).RaftStatus(cmd.Context())

@@ -113,13 +113,13 @@ func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
 	c := newCluster(t, 1, "--finalize-after=manual")
 	var info versionInfo
 	c.json(t, &info, "version")
-	require.Equal(t, 1, info.ClusterVersion)
+	require.Equal(t, version.Oldest, info.ClusterVersion)
 	require.Equal(t, map[string]int{"n1": version.Newest}, info.BuildLevels)
 	require.Equal(t, map[string]string{"n1": info.Version}, info.LibraryVersions, "the agent is the same program")
 	require.Regexp(t, fmt.Sprintf(`n1 +%d +%s`, version.Newest, regexp.QuoteMeta(info.Version)), c.ok(t, "version"))
 	require.True(t, c.finds(t, "upgrade"))
 
-	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), fmt.Sprint("from 1 to ", version.Newest))
+	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), fmt.Sprint("from ", version.Oldest, " to ", version.Newest))
 	c.ok(t, "version", "finalize", "-y")
 	c.json(t, &info, "version")
 	require.Equal(t, version.Newest, info.ClusterVersion)

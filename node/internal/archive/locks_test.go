@@ -8,7 +8,6 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/node"
 )
 
 // outliveTheVoter starts a cluster whose worker takes some locks, and then lets its only voter leave.
@@ -41,17 +40,6 @@ func TestALockDelayKeepsOnlyItsOwnNameTakenInTheNextCluster(t *testing.T) {
 			require.False(f, holds[want.name].Valid(), "two nodes hold %s", want.name)
 			require.WithinRange(f, time.Now(), began.Add(want.after), began.Add(want.after+3*time.Second), want.name)
 		}
-	})
-}
-
-func TestAClusterBelowVersionFourWaitsForTheLeaseOfAHolderWithALongDelay(t *testing.T) {
-	inBubble(t, func(f *fleet) {
-		f.cfg.FinalizeAfter = node.FinalizeManually
-		holds := f.outliveTheVoter(map[string][]lock.Option{"plain": nil, "delayed": {lock.WithLockDelay(time.Minute)}})
-		_, err := f.single().Mutex("plain").Lock(f.within(time.Minute))
-		require.NoError(f, err)
-		require.False(f, holds["plain"].Valid(), "two nodes hold the lock")
-		require.Contains(f, f.log.String(), "freed early")
 	})
 }
 

@@ -19,8 +19,7 @@ import (
 )
 
 // In a store with conditional writes, a group reserves a generation before it writes the claim for it. The
-// name of a reservation depends on the generation alone, so only one group gets it. It begins with a dot,
-// so earlier releases ignore it.
+// name of a reservation depends on the generation alone, so only one group gets it.
 
 var reservationForm = regexp.MustCompile(`^\.(\d{8})(?:-[0-9a-f]+)?\.generation$`)
 

@@ -74,7 +74,6 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"note member_failed: d is listed as failed":       func(e *examination) { e.Members[3].State = membership.StateFailed },
 		"warning no_data_directory: b is voting":          func(e *examination) { e.Members[1].Note.NoDir, e.Members[3].Note.NoDir = true, true },
 		`note zones: Zone "x" has 2 of the 3`:             func(e *examination) { e.Members[0].Zone, e.Members[1].Zone, e.Members[2].Zone = "x", "x", "y" },
-		"note old_build: d runs build level 1":            func(e *examination) { e.views[3].err = &transport.RemoteError{Code: transport.NotFound} },
 		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
 		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
 		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },

@@ -12,11 +12,9 @@ import (
 func TestAReplicaThatPanicsInAnEntryIsNotToldToRestart(t *testing.T) {
 	t.Parallel()
 	bug := &machine.PanicError{Index: 7, Operation: "submit", Cause: "runtime error"}
-	for _, cause := range []string{bug.Error(), "apply: replica 1 stops: apply entries: runtime error: index out of range"} {
-		e := healthyExamination()
-		e.views[1].Err = cause
-		require.Regexp(t, "a bug in clatter, and a restart will not help.* have a quorum", e.diagnose()[0].Action)
-		e.NoQuorum = consensus.ErrNoQuorum
-		require.Regexp(t, "a bug in clatter, and a restart will not help.*'clatter recover --help'", e.failedReplicaAdvice(e.views[1]))
-	}
+	e := healthyExamination()
+	e.views[1].Err = bug.Error()
+	require.Regexp(t, "a bug in clatter, and a restart will not help.* have a quorum", e.diagnose()[0].Action)
+	e.NoQuorum = consensus.ErrNoQuorum
+	require.Regexp(t, "a bug in clatter, and a restart will not help.*'clatter recover --help'", e.failedReplicaAdvice(e.views[1]))
 }

@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -20,6 +22,11 @@ func (e *examination) checkQuorum() {
 		e.report(Error, "restore", e.restoreAdvice(v),
 			"All calls wait until %s has restored the new cluster from the backup store: %s.",
 			v.name, sensitive(cmp.Or(v.Backups.Err, "it is still examining the store or restoring from it")))
+		return
+	}
+	if low, ok := errors.AsType[*consensus.VersionError](e.NoQuorum); ok {
+		e.report(Error, "upgrade", "Run 'clatter version finalize' of the nodes' release, or upgrade a node that may vote.",
+			"The cluster is at version %d, so the calls of this build wait for version %d.", low.Have, low.Need)
 		return
 	}
 	if why := e.suspension(); why != "" {
@@ -164,8 +171,7 @@ func (e *examination) lostVotersAdvice() string {
 func (e *examination) checkStandbys() {
 	if missing := e.Raft.MissingStandbys; len(missing) > 0 {
 		e.report(Warning, "standbys",
-			e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses, "+
-				"and upgrade them if they run an older build.", missing...),
+			e.unlessLate("Read their logs and the leader's. Check their disks and advertised addresses.", missing...),
 			"The cluster lacks %s, so a failed voter may not be replaced: "+
 				"%s running and allowed to vote, but not following the log.",
 			display.Count(len(missing), "standby"), namesAre(missing))

@@ -53,7 +53,7 @@ func (a addrChoice) rank(named []netip.Addr, socket netip.Addr) []netip.Addr {
 		return slices.ContainsFunc(sources, func(from netip.Addr) bool { return from.Is4() == ip.Is4() })
 	})
 
-	// Where both IP versions work, the resolver decides, as it does for nodes of earlier releases.
+	// Where both IP versions work, the resolver decides.
 	is4 := best[0].Is4()
 	prefer(func(ip netip.Addr) bool { return ip.Is4() == is4 })
 	prefer(func(ip netip.Addr) bool { return slices.Contains(a.seeds, netip.AddrPortFrom(ip, a.port)) })

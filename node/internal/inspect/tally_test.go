@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -67,22 +65,4 @@ func TestATallyKeepsOnlyTheMostFrequentErrors(t *testing.T) {
 	require.Len(t, tally.Errors, maxErrors)
 	require.Equal(t, ErrorCount{Err: "timeout", Tasks: 6, Search: "timeout"}, tally.Errors[0])
 	require.Equal(t, tally.Tasks, 6+maxErrors-1+tally.Other)
-}
-
-func TestAnOlderClusterCountsErrorsButRefusesATextSearch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })).Node(0)
-		q, in := open(t, n, "app/mail", workqueue.Config{}), New(n)
-		fail(t, q, workqueue.Dead(errors.New("gone")))
-
-		tally, err := in.Tally(t.Context(), "app/mail", Search{})
-		require.NoError(t, err)
-		require.Equal(t, []ErrorCount{{Err: "gone", Tasks: 1, Search: "gone"}}, tally.Errors)
-
-		_, err = in.Tasks(t.Context(), "app/mail", Search{Err: "other"})
-		require.ErrorIs(t, err, consensus.ErrVersion)
-		_, err = in.Purge(t.Context(), "app/mail", workqueue.Filter{PayloadContains: "other"})
-		require.ErrorIs(t, err, consensus.ErrVersion)
-		require.Len(t, found(t, in, Search{}), 1)
-	})
 }

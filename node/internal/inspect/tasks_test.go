@@ -53,19 +53,6 @@ func TestAReaderOfAPrefixFindsATaskByItsFreedUniqueKey(t *testing.T) {
 	})
 }
 
-func TestASearchByKeyWorksAtClusterVersionOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })).Node(0)
-		q := open(t, n, "app/mail", workqueue.Config{})
-		ids := submitEach(t, q, workqueue.Unique("k", 0), workqueue.OrderKey("k"), workqueue.Unique("other", 0))
-
-		in := New(n)
-		require.Equal(t, ids[:2], found(t, in, Search{Key: "k"}))
-		in.ledger = firstRelease{in.ledger}
-		require.Equal(t, ids[:2], found(t, in, Search{Key: "k"}))
-	})
-}
-
 func TestACancelledTaskIsNotPurgeableWhileItsHandlerRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)

@@ -21,7 +21,7 @@ type Holder struct {
 	Bytes int64  `json:"bytes"`
 	Cause Cause  `json:"cause,omitempty"` // of a Queue or Saga
 
-	// These parts of Bytes need advice of their own. They are no kinds, which the doctor of 0.7.0 would not know.
+	// These parts of Bytes need advice of their own.
 	Expired     int64 `json:"expired_bytes,omitempty"`      // of DeadTasks, those that have missed their deadline
 	OnceResults int64 `json:"once_results_bytes,omitempty"` // of Keys, the results of package once
 	CallResults int64 `json:"call_results_bytes,omitempty"` // of Other, the results of calls with a OnceKey or a request ID

@@ -72,7 +72,7 @@ func NewModel[State comparable, In, Out any](initial State, step func(s State, i
 	if step == nil {
 		return Model[In, Out]{}
 	}
-	return Model[In, Out]{func(l *history.Log[In, Out]) error { return history.Search(l, initial, step, maxSteps) }}
+	return Model[In, Out]{func(l *history.Log[In, Out]) error { return history.Search(l, maxSteps, initial, step) }}
 }
 
 // maxSteps limits the search for each object to some seconds.

@@ -86,7 +86,6 @@ function charts(queue, history) {
     : {tall: true, unit: '/s', format: rate};
   const attempts = {...rates};
   if (queue.volatile) attempts.none = 'not counted for volatile queues';
-  else if (points.some(p => p.succeeded != null)) attempts.none = 'counted from cluster version 7 on';
 
   return h('div.charts.fitted',
     chart('Depth', points, [line('ready', 'ready', 'c2', peak), line('running', 'running', 'c0', peak)], depths),

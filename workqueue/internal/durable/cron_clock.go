@@ -30,7 +30,7 @@ func (t *timetable) checkClock() error {
 	if next.IsZero() || !next.Before(reached) || min(reached.Sub(now), time.Until(reached)) <= command.CronRewindAfter {
 		return nil
 	}
-	err := t.request(command.CronRequest{Rewind: true}) // cluster version 1 ignores it
+	err := t.request(command.CronRequest{Rewind: true})
 	if err == nil && !t.inFuture() {
 		t.warned = false
 		t.log().Warn("a schedule continues from the present; ticks that ran under the wrong clock can run again", "last_tick", reached)

@@ -72,7 +72,7 @@ func (e *Engine) compareCrons(queues []*Queue) error {
 	ctx, cancel := e.RequestContext(e.Ctx, answerTime)
 	defer cancel()
 	res, err := e.Ledger.Query(ctx, &command.Query{Kind: command.QuerySchedule, Name: queues[0].Name})
-	if err != nil || res.Code != command.OK { // older builds have no stamp
+	if err != nil || res.Code != command.OK {
 		return err
 	}
 	for _, d := range queues {

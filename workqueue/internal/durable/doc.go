@@ -7,9 +7,9 @@
 //
 // # Shared commands
 //
-// From cluster version 3 on, a node with several queues sends their submits, and the outcomes of each
-// session, as batches (see combiner). Each queue keeps its own outbox and limits, and gets its own
-// result. Whatever needs more than one commit, such as a retry, is sent alone.
+// A node with several queues sends their submits, and the outcomes of each session, as batches (see combiner). Each
+// queue keeps its own outbox and limits, and gets its own result. Whatever needs more than one commit, such as a
+// retry, is sent alone.
 //
 // # Submits under overload
 //

@@ -5,8 +5,6 @@ package misread
 import (
 	"log/slog"
 	"reflect"
-	"runtime"
-	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
@@ -43,35 +41,6 @@ func (l *Log) Decode(what string, b []byte, v any) error {
 			log = log.With("field", doubt.Field)
 		}
 		log.Warn(message, "others", others)
-	}
-	return nil
-}
-
-// results has the Log of each JSON result that is still in use, under the address of its bytes. Programs
-// compare and serialize a Result, so it cannot have a field for that. A weak pointer cannot be the key, because
-// making one of mapped memory ends the process.
-var results sync.Map
-
-type tracked struct {
-	address uintptr
-	log     *Log
-}
-
-// Track makes [Of] return l for the Value of a Result, which must not be shared.
-func (l *Log) Track(value []byte) {
-	if len(value) > 0 && wire.WrittenAsJSON(wire.TrimConverted(value)) {
-		t := &tracked{reflect.ValueOf(value).Pointer(), l}
-		results.Store(t.address, t)
-		// The address may be in use again before the cleanup runs.
-		runtime.AddCleanup(&value[0], func(t *tracked) { results.CompareAndDelete(t.address, t) }, t)
-	}
-}
-
-// Of returns the Log that tracks value, or nil.
-func Of(value []byte) *Log {
-	found, _ := results.Load(reflect.ValueOf(value).Pointer())
-	if t, ok := found.(*tracked); ok && wire.WrittenAsJSON(wire.TrimConverted(value)) {
-		return t.log
 	}
 	return nil
 }

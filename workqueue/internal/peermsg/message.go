@@ -20,7 +20,7 @@ const (
 	MethodDone   = "workqueue/done"  // Report -> nothing
 	MethodNotify = "workqueue/feed"  // Notify -> NotifyResponse
 	MethodWait   = "workqueue/wait"  // WaitRequest -> WaitResponse
-	MethodPoll   = "workqueue/poll"  // PollRequest -> PollResponse; from build level 5 on
+	MethodPoll   = "workqueue/poll"  // PollRequest -> PollResponse
 
 	MethodCancel = "workqueue/recall" // Cancel -> nothing
 	MethodSteals = "workqueue/row"    // StealsRequest -> StealsResponse
@@ -210,8 +210,7 @@ func (m *StealResponse) fields(s *scribe) {
 	s.num(&m.Seq)
 	s.int(&m.Left)
 	array(s, &m.Tasks, func(t *Task) { t.fields(s) })
-	// The carries follow only if a task has one. No task has before cluster version 2, which keeps
-	// out the builds that would refuse them.
+	// The carries follow only if a task has one.
 	if s.reading && len(s.b) == 0 || !s.reading && !m.carries() {
 		return
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// format is the first byte of an encoding: the cluster version whose fields of a task it has. Use a
+// Format is the first byte of an encoding: the cluster version whose fields of a task it has. Use a
 // later one only for the tasks that need it, so that older relays can read the others.
-const format = version.Third
+const Format = version.Third
 
 // ErrNewer reports an intact encoding that only a later release can read.
 var ErrNewer = errors.New("a newer release has written the row")
@@ -44,7 +44,7 @@ func (t *Task) Fields(k *codec.Coder) {
 
 // Encode returns the format, the fields, and a checksum of both.
 func (t *Task) Encode() []byte {
-	k := codec.Writer(append(make([]byte, 0, len(t.Spec.Payload)+128), format), format)
+	k := codec.Writer(append(make([]byte, 0, len(t.Spec.Payload)+128), Format), Format)
 	t.Fields(&k)
 	return binary.BigEndian.AppendUint32(k.Written(), crc32.ChecksumIEEE(k.Written()))
 }
@@ -55,7 +55,7 @@ func Decode(b []byte) (*Task, error) {
 	if end < 1 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {
 		return nil, fmt.Errorf("%w: checksum mismatch (%d bytes): the row is damaged, or was not written by package outbox", consensus.ErrInvalid, len(b))
 	}
-	if b[0] > format {
+	if b[0] > Format {
 		return nil, fmt.Errorf("%w, in format %d: upgrade this program", ErrNewer, b[0])
 	}
 	var t Task

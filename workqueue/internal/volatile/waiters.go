@@ -15,8 +15,7 @@ import (
 
 // A wait for another node's task holds a call open, so that it learns of the end at once. But a node has only
 // 256 calls to a peer and 4096 in all, and the awaited tasks need some to be stolen and reported. Waiters
-// beyond a share of those are therefore served together, by polls that the origin answers at once. An origin
-// of an earlier release answers no polls, so its waiters only take turns at the calls.
+// beyond a share of those are therefore served together, by polls that the origin answers at once.
 const (
 	maxHeldPerOrigin = 128
 	maxHeld          = 1024

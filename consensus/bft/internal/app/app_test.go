@@ -112,7 +112,7 @@ func TestTheVersionsArePinnedInTheCheckpoint(t *testing.T) {
 	for i := range 2 {
 		newer := slices.Clone(checkpoint)
 		newer[len(magic)+i] += NewestRules
-		_, err := Restore(newer, sha256.Sum256(newer))
+		_, err := FromCheckpoint(newer, sha256.Sum256(newer))
 		require.ErrorContains(t, err, "but this build has rules up to 2 and version 2")
 	}
 }

@@ -67,9 +67,9 @@ func (a *App) Checkpoint() []byte {
 	return w
 }
 
-// Restore returns the state of a checkpoint whose SHA-256 must be sum. It decodes nothing before it
+// FromCheckpoint returns the state of a checkpoint whose SHA-256 must be sum. It decodes nothing before it
 // has checked that. Any error is a *CheckpointError.
-func Restore(checkpoint []byte, sum [sha256.Size]byte) (*App, error) {
+func FromCheckpoint(checkpoint []byte, sum [sha256.Size]byte) (*App, error) {
 	if sha256.Sum256(checkpoint) != sum {
 		return nil, &CheckpointError{fmt.Sprintf("checksum mismatch (%d bytes)", len(checkpoint))}
 	}

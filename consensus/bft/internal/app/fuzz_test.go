@@ -149,7 +149,7 @@ func FuzzRestore(f *testing.F) {
 	alice, _ := populated(f)
 	f.Add(alice.Checkpoint())
 	f.Fuzz(func(t *testing.T, checkpoint []byte) {
-		a, err := Restore(checkpoint, sha256.Sum256(checkpoint))
+		a, err := FromCheckpoint(checkpoint, sha256.Sum256(checkpoint))
 		if err != nil {
 			require.ErrorAs(t, err, new(*CheckpointError))
 			return

@@ -67,7 +67,7 @@ func newRig(t testing.TB) *rig {
 
 func (r *rig) restored() *App {
 	checkpoint := r.Checkpoint()
-	twin, err := Restore(checkpoint, sha256.Sum256(checkpoint))
+	twin, err := FromCheckpoint(checkpoint, sha256.Sum256(checkpoint))
 	require.NoError(r.t, err)
 	for name, acct := range r.accounts {
 		o := twin.accounts[name]

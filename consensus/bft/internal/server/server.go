@@ -183,7 +183,7 @@ func (s *Server) Checkpoint() []byte {
 // Restore replaces the state by a checkpoint whose SHA-256 must be sum. Any error is a
 // *[CheckpointError], and leaves the state as it was.
 func (s *Server) Restore(checkpoint []byte, sum [sha256.Size]byte) error {
-	state, err := app.Restore(checkpoint, sum)
+	state, err := app.FromCheckpoint(checkpoint, sum)
 	if err != nil {
 		return err
 	}

@@ -26,8 +26,8 @@
 //     there. An applied entry is committed and on disk.
 //   - MsgHeartbeatResp and answers to votes: Carry the sender's scheduling delay in RejectHint. Raft
 //     ignores the field there. It affects only how long the receiver waits, and who is asked to lead.
-//   - MsgHeartbeatResp: Carries the sync time of a slow disk in LogTerm. Raft and older builds ignore
-//     the field. Without it a busy leader could hand over to that disk.
+//   - MsgHeartbeatResp: Carries the sync time of a slow disk in LogTerm. Raft ignores the field. Without it a busy
+//     leader could hand over to that disk.
 //   - MsgReadIndex: Carries the follower's term in LogTerm. Raft ignores the field. Without it the
 //     leader uses heartbeats.
 //   - MsgAppResp: Context says that the follower has no watchers. Raft ignores the field. It affects

@@ -169,7 +169,7 @@ func (l *lateness) delaysCommits(voters []uint64) bool {
 }
 
 // carriesDelay reports whether the RejectHint of such a message, which Raft does not use there, is its
-// sender's scheduling delay in ns plus 1. Older builds leave it 0.
+// sender's scheduling delay in ns plus 1.
 func carriesDelay(t raftpb.MessageType) bool {
 	return t == raftpb.MsgHeartbeatResp || t == raftpb.MsgPreVoteResp || t == raftpb.MsgVoteResp
 }

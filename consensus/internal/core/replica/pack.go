@@ -9,7 +9,7 @@ import (
 const (
 	maxQueued      = 16_384   // commands; Enqueue refuses beyond it
 	maxQueuedBytes = 16 << 20 // and their bytes
-	// Nodes of earlier releases send up to 64 MiB of writes at once, and repeat what is refused.
+	// Above the 64 MiB that one node may have outstanding, because it repeats what is refused.
 	maxWrites      = 65_536
 	maxWriteBytes  = 80 << 20
 	maxPacked      = 512 // commands of one entry

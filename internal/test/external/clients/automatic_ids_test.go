@@ -3,7 +3,6 @@ package clients
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -66,24 +65,19 @@ if (step === 'work') {
 }`,
 }
 
-// A shop is a program with one version of one client. Its queue and its counters have its name.
+// A shop is a program with one client. Its queue and its counters have its name.
 type shop struct {
 	language
-	name   string
-	client string // the source
-	agent  agent
-	ids    []string // that the program chooses, and that the cluster must keep for an hour
-	queue  *workqueue.Queue[int]
+	name  string
+	agent agent
+	ids   []string // that the program chooses, and that the cluster must keep for an hour
+	queue *workqueue.Queue[int]
 }
 
-// openShops returns a shop for each language, with today's client and with that of release 0.7.0.
+// openShops returns a shop for each language.
 func openShops(t *testing.T, n *node.Node, agents []agent) (shops []shop) {
 	for i, l := range languages {
-		released, err := exec.CommandContext(t.Context(), "git", "show", "35316484:examples/clients/clatter"+l.extension).Output()
-		require.NoError(t, err)
-		shops = append(shops,
-			shop{language: l, name: l.name + "-new", client: l.source(t), ids: []string{l.name + "-order-1", fmt.Sprint(i, chosenUUID[1:])}},
-			shop{language: l, name: l.name + "-released", client: string(released), ids: []string{l.name + "-order-2"}})
+		shops = append(shops, shop{language: l, name: l.name + "-shop", ids: []string{l.name + "-order-1", fmt.Sprint(i, chosenUUID[1:])}})
 	}
 
 	for i := range shops {
@@ -100,7 +94,7 @@ func openShops(t *testing.T, n *node.Node, agents []agent) (shops []shop) {
 func (s shop) begin(t *testing.T, step string) func() string {
 	args := append([]string{"http://" + s.agent.API, s.name, step}, s.ids...)
 	source := scriptSetup[s.language.name] + shopPrograms[s.language.name]
-	_, next := launch(t, s.program(t, source, map[string]string{s.source(t): s.client}, args...))
+	_, next := launch(t, s.program(t, source, nil, args...))
 	return next
 }
 
@@ -177,7 +171,7 @@ func memoryShare(t *testing.T, n *node.Node) float64 {
 
 func TestAutomaticRequestIDsDoNotStopProgramsInAFullCluster(t *testing.T) {
 	t.Parallel()
-	ctx, tasks := limited(t), testsize.Pick(100, 2450) // for each shop
+	ctx, tasks := limited(t), testsize.Pick(100, 4900) // for each shop
 	agents, n := startVoters(ctx, t)
 	shops := openShops(t, n, agents)
 	visitAndPay(t, n, shops, "with room")

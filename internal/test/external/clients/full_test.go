@@ -169,7 +169,7 @@ await client.work('q', async (task) => {
 func TestAClientReportsWhichFailuresALackOfRoomHasCaused(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		ends := make(chan string, 100)
-		tasks := strings.Fields("plain wrapped nested group elsewhere old-agent unrelated cycle earlier max-ready")
+		tasks := strings.Fields("plain wrapped nested group elsewhere unrelated cycle earlier max-ready")
 		l.scriptedWorker(t, refusedHandlers[l.name], tasks, func(x exchange) {
 			if x.method == "SubmitTask" {
 				if x.r.Header.Get("Clatter-Task") != "max-ready" {
@@ -180,15 +180,11 @@ func TestAClientReportsWhichFailuresALackOfRoomHasCaused(t *testing.T) {
 			}
 
 			ends <- fmt.Sprint(x.Reservation, " ", x.Overloaded)
-			if x.Reservation == "old-agent" && x.Overloaded {
-				x.refuse("invalid")
-			} else {
-				x.answer("{}")
-			}
+			x.answer("{}")
 		})
 
 		requireEvents(t, ends, "plain true", "wrapped true", "nested true", "group true", "elsewhere true",
-			"old-agent true", "old-agent false", "unrelated false", "cycle false", "earlier false", "max-ready false")
+			"unrelated false", "cycle false", "earlier false", "max-ready false")
 	})
 }
 

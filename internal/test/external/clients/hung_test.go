@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"os/exec"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -252,23 +250,5 @@ func TestAReplacedHandlerDoesNotOutlastSIGTERM(t *testing.T) {
 		p, next := l.script(t, startAgent(t), hangingWorker[l.name])
 		require.Equal(t, "next", next())
 		require.ErrorContains(t, p.Stop(syscall.SIGTERM), "terminated")
-	})
-}
-
-func TestDoctorReportsTheHungWorkerOfAReleasedClientUntilItIsGone(t *testing.T) {
-	inEachLanguage(t, func(t *testing.T, l language) {
-		ctx, a := limited(t), startAgent(t)
-		released, err := exec.CommandContext(ctx, "git", "show", "069f6e0c:examples/clients/clatter"+l.extension).Output()
-		require.NoError(t, err)
-		p, _ := launch(t, l.program(t, scriptSetup[l.name]+hangingWorker[l.name], map[string]string{l.source(t): string(released)}, "http://"+a.API))
-		awaitReport := func(want bool) {
-			for strings.Contains(run(t, clatter, "doctor", "--addr", a.Addr), `Queue "q" has 1 API worker stuck`) != want {
-				require.True(t, pause(ctx, time.Second), "doctor has not changed its report")
-			}
-		}
-		require.NoError(t, a.process.Await("update a client of 0.5.0 or older"))
-		awaitReport(true)
-		p.Kill()
-		awaitReport(false)
 	})
 }

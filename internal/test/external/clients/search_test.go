@@ -47,27 +47,3 @@ await client.work('q', (task) => {
 		}
 	})
 }
-
-// During a rolling deploy, either client may repeat the other's call. The last four payloads have no msgpack form, so
-// the cluster compares them byte for byte.
-func TestPythonAndItsReleasedClientRepeatEachOthersSubmits(t *testing.T) {
-	t.Parallel()
-	released := run(t, "git", "show", "35316484:examples/clients/clatter.py")
-	_, next := launch(t, languages[0].program(t, scriptSetup["py"]+`
-released = {"__name__": "released"}
-exec(sys.argv[2], released)
-old, deep = released["Client"](sys.argv[1]), []
-for _ in range(40):
-    deep = [deep]
-for pair in (old, client), (client, old):
-    counts = set()
-    for extra in None, "\ud800", 2**64 - 1, 2**64, {"$time": "soon"}, deep, [0] * 70_000:
-        payload, id = {"name": "Müller 😀", "extra": extra}, os.urandom(8).hex()
-        counts.add(len({c.submit("q", payload, requestId=id + "a") for c in pair}))
-        counts.add(len({c.submit("q", payload, request_id=id + "b") for c in pair}))
-        if not isinstance(extra, int):  # a large number is accepted only as text
-            counts.add(len({c.call("SubmitTask", queue="q", payload=payload, requestId=id)["id"] for c in pair}))
-    print(counts)`,
-		nil, "http://"+startAgent(t).API, released))
-	require.Equal(t, []string{"{1}", "{1}"}, []string{next(), next()})
-}

@@ -1,28 +1,24 @@
 package matrix
 
 import (
-	"fmt"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 func init() {
-	for old := version.First; old < version.Newest; old++ {
-		column(condition{name: fmt.Sprint("version_", old), run: func(c *cell) { startAtVersion(c, old) }})
-		column(condition{name: fmt.Sprint("upgrade_from_", old), run: func(c *cell) {
-			startAtVersion(c, old)
-			for _, h := range c.home() {
-				h.level = version.Newest
-				c.restart(h)
-			}
-			c.work(0)
-			c.must(c.admin().Finalize(c.ctx()))
-			c.work(0)
-			requireVersion(c, version.Newest)
-		}})
-	}
+	column(condition{name: "previous_version", run: func(c *cell) { startAtVersion(c, version.Oldest) }})
+	column(condition{name: "upgrade", run: func(c *cell) {
+		startAtVersion(c, version.Oldest)
+		for _, h := range c.home() {
+			h.level = version.Newest
+			c.restart(h)
+		}
+		c.work(0)
+		c.must(c.admin().Finalize(c.ctx()))
+		c.work(0)
+		requireVersion(c, version.Newest)
+	}})
 }
 
 func startAtVersion(c *cell, v int) {

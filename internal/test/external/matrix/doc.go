@@ -38,7 +38,7 @@
 //	partition, no_quorum        One node, or each, is cut off for longer than its sessions last.
 //	restore, restore_elsewhere  A backup is restored into the running cluster, or into a new one.
 //	lost_majority               No node has a disk, and two of three voters are killed and restarted.
-//	version_N, upgrade_from_N   The current code runs an older cluster version, and upgrades.
+//	previous_version, upgrade   The current code runs the previous cluster version, and upgrades.
 //	slow_link                   Bulk writes saturate a link of 100 kB/s.
 //	late_nodes                  Every node, and then each follower, waits 300 ms for a processor.
 //	web_traffic                 Requests keep arriving through a stall of 3 s and a change of leader, at a round trip

@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -44,7 +43,7 @@ func useBulkActions(name string) program {
 			}
 			for task, err := range q.List(ctx, workqueue.Filter{Key: c.id, Newest: true, Limit: 1}) {
 				if err != nil {
-					return except(err, consensus.ErrVersion)
+					return err
 				}
 				c.check("newest", task.ID == second || c.undone(), "%s is listed before %s", task.ID, second)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -54,7 +53,7 @@ func useDebounce(name string) program {
 		}
 		return func(ctx context.Context, c *call) error {
 			if err := burst(ctx, c); !c.undone() {
-				return except(err, consensus.ErrVersion)
+				return err
 			}
 			return errNotYet
 		}, nil

@@ -3,10 +3,8 @@ package matrix
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/node"
@@ -22,7 +20,6 @@ func init() {
 		promises: promises{
 			"frees-names": "Deleting a counter, sequence, limiter, barrier or fence works at a limit.",
 			"unique":      "No ID and no key of Append repeats after its name was deleted.",
-			"version":     "Only cluster version 1 refuses to delete a name.",
 		},
 	})
 }
@@ -39,17 +36,12 @@ func useDeletes(name string) program {
 			c.check("unique", err != nil || issued.add(e.Key) == 1, "%s repeats", e.Key)
 			failed := cmp.Or(idErr, err, errOf(limiter.Allow(ctx, "", 1)), p.Fence().Admit(ctx, own, 1), pause(ctx, workTime),
 				p.frees(errOf(store.Delete(ctx, cmp.Or(e.Key, own)))), p.frees(p.Latch(own, 1).Delete(ctx)))
-			status, err := p.Status(ctx)
-			if err != nil {
-				return err
-			}
 			for _, err := range []error{
 				p.Counter(own).Delete(ctx), store.DeleteSequence(ctx, own), limiter.Delete(ctx),
 				p.Barrier(own, 1).Delete(ctx), lock.DeleteFence(ctx, p.Fence(), own),
 			} {
 				c.check("frees-names", !isAny(err, refusals), "%v", err)
-				c.check("version", !errors.Is(err, consensus.ErrVersion) || status.ClusterVersion < 2, "%v", err)
-				failed = cmp.Or(failed, except(err, consensus.ErrVersion))
+				failed = cmp.Or(failed, err)
 			}
 			return failed
 		}, nil

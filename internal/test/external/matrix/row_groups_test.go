@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -47,7 +46,7 @@ func useGroups(name string) program {
 		return func(ctx context.Context, c *call) error {
 			g, err := q.OpenGroup(ctx, c.id)
 			if err != nil {
-				return except(err, consensus.ErrVersion)
+				return err
 			}
 			for i := range 2 {
 				err = cmp.Or(err, errOf(q.Submit(ctx, "member of "+c.id, workqueue.InGroup(g), workqueue.Delay(time.Duration(i)*time.Second))))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 )
 
@@ -43,14 +42,14 @@ func useKeyLifetimes(name string) program {
 			}
 			deleted, err := store.DeletePrefix(ctx, "")
 			c.check("deleted", err != nil || deleted == 2 || c.undone(), "it counted %d keys", deleted)
-			return except(p.frees(err), consensus.ErrVersion)
+			return p.frees(err)
 		}, nil
 	}
 }
 
 func extendAndWatch(ctx context.Context, c *call, store *kv.KV) error {
 	if _, err := store.Touch(ctx, "k", kv.TTL(3*time.Hour)); err != nil {
-		return except(c.frees(err), consensus.ErrVersion)
+		return c.frees(err)
 	}
 	if _, err := store.Put(ctx, "k", []byte("a"), kv.KeepTTL()); err != nil {
 		return c.frees(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 )
 
@@ -35,7 +34,7 @@ func useKeyRanges(name string) program {
 				}
 			}
 			if err != nil {
-				return except(err, consensus.ErrVersion)
+				return err
 			}
 			c.check("complete", slices.Equal(keys, []string{"d", "c", "b"}) || c.undone(), "got %q", keys)
 			return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/limit"
 )
 
@@ -32,7 +31,7 @@ func useLimiterKeys(name string) program {
 				}
 				r, err := l.Peek(ctx, c.id, 1)
 				if err != nil {
-					return except(err, consensus.ErrVersion)
+					return err
 				}
 				c.check("balance", r.Remaining == 6+2*i || c.undone(), "%d tokens after change %d", r.Remaining, i)
 			}

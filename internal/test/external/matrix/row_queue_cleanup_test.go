@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -115,7 +114,7 @@ func cleanUpQueues(name string) program {
 				if err != nil {
 					return err
 				}
-				return except(q.Delete(ctx, workqueue.DeleteOptions{Force: true}), workqueue.ErrNoQueue, consensus.ErrVersion)
+				return except(q.Delete(ctx, workqueue.DeleteOptions{Force: true}), workqueue.ErrNoQueue)
 			})
 		}, nil
 	}

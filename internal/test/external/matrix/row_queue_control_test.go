@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -48,7 +47,7 @@ func init() {
 		detail:   true,
 		promises: promises{
 			"exclusive":    "With a ConcurrencyPerKey of 1, one task of a FairKey runs at a time.",
-			"set-progress": "From cluster version 2 on, Info shows what SetProgress has set.",
+			"set-progress": "Info shows what SetProgress has set.",
 		},
 	})
 }
@@ -152,7 +151,7 @@ func useTenants(name string) program {
 		return func(ctx context.Context, c *call) error {
 			id, err := q.Submit(ctx, c.id, workqueue.FairKey("tenant"))
 			if err != nil {
-				return except(err, consensus.ErrVersion)
+				return err
 			}
 			if _, err := waitFor(ctx, c, q, id); err != nil {
 				return err

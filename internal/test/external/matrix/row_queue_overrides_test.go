@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -37,14 +36,14 @@ func useQueueOverrides(name string) program {
 		return func(ctx context.Context, c *call) error {
 			if !overridden.Load() {
 				if err := q.Override(ctx, workqueue.Overrides{Concurrency: 2}); err != nil {
-					return except(err, consensus.ErrVersion)
+					return err
 				}
 				overridden.Store(true)
 			}
 			stats, err := q.Stats(ctx)
 			c.check("lasts", err != nil || stats.Settings.Concurrency == 2 && stats.Overrides.Concurrency == 2, "%+v", stats.Settings)
 			if err := cmp.Or(err, own.Override(ctx, workqueue.Overrides{Concurrency: 1}), own.ResetOverrides(ctx)); err != nil {
-				return except(err, consensus.ErrVersion)
+				return err
 			}
 			stats, err = own.Stats(ctx)
 			c.check("reset", err != nil || stats.Settings.Concurrency == 0, "%+v", stats.Settings)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -84,7 +83,7 @@ func leaveNoQueue(name string) program {
 				added := add(q)
 				err = q.Delete(ctx, workqueue.DeleteOptions{Force: true})
 				c.check(promise, err != nil || !isAny(added, refusals), "the queue exists after: %v", added)
-				return cmp.Or(added, except(err, workqueue.ErrNoQueue, consensus.ErrVersion))
+				return cmp.Or(added, except(err, workqueue.ErrNoQueue))
 			}
 			return cmp.Or(
 				try("cron", func(q *workqueue.Queue[int64]) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 )
@@ -27,7 +26,7 @@ func useReservations(name string) program {
 		return func(ctx context.Context, c *call) error {
 			return p.Mutex(name+"/"+c.id).Do(ctx, func(ctx context.Context, h *lock.Hold) error {
 				if err := store.Reserve(ctx, c.id, h); err != nil {
-					return except(err, consensus.ErrVersion)
+					return err
 				}
 				if err := pause(ctx, workTime); err != nil {
 					return err

@@ -1,7 +1,6 @@
 package matrix
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -17,7 +16,7 @@ func init() {
 		workload: changeSchedule,
 		detail:   true,
 		promises: promises{
-			"one-in-force": "From cluster version 2 on, nodes with other arguments than the latest stand by.",
+			"one-in-force": "Nodes with other arguments than the latest stand by.",
 		},
 	})
 }
@@ -47,14 +46,13 @@ func changeSchedule(name string) program {
 				return nil
 			}
 			expected = true
-			c.eventually("one-in-force", func(ctx context.Context, n *node.Node) error {
+			c.eventually("one-in-force", func(ctx context.Context, _ *node.Node) error {
 				a, b := ticks.get("app-a"), ticks.get("app-b")
-				status, err := n.Status(ctx)
-				if err := cmp.Or(err, pause(ctx, period)); err != nil {
+				if err := pause(ctx, period); err != nil {
 					return err
 				}
 				a, b = ticks.get("app-a")-a, ticks.get("app-b")-b
-				return want(a+b > 0 && (min(a, b) == 0 || status.ClusterVersion < 2), "the two versions made %d and %d tasks", a, b)
+				return want(a+b > 0 && min(a, b) == 0, "the two versions made %d and %d tasks", a, b)
 			})
 			return nil
 		}, nil

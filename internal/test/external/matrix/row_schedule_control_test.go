@@ -41,7 +41,7 @@ func useScheduleControl(name string) program {
 		return func(ctx context.Context, c *call) error {
 			if pauses.get(name) == 0 {
 				if err := q.PauseCron(ctx, "digest"); err != nil {
-					return except(err, consensus.ErrVersion)
+					return err
 				}
 				pauses.add(name)
 			}

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -19,7 +18,7 @@ func init() {
 		workload: useTaskHistory,
 		grants:   []node.Role{{Manage: []string{"app/"}}},
 		promises: promises{
-			"selected": "An action by text changes only its matches, or returns ErrVersion and changes nothing.",
+			"selected": "An action by text changes only its matches.",
 			"found":    "A search by error or key finds a finished task.",
 			"payload":  "With KeepPayloads, so does a search by payload.",
 			"ends":     "From a stored cursor, Ends yields each end once. Only a restore causes a gap.",
@@ -53,7 +52,7 @@ func useTaskHistory(name string) program {
 		return func(ctx context.Context, c *call) error {
 			id, err := cancelByText(ctx, c, q)
 			if err != nil {
-				return except(err, consensus.ErrVersion)
+				return err
 			}
 			if err := findCancelled(ctx, c, q, id); err != nil {
 				return err
@@ -75,18 +74,8 @@ func cancelByText(ctx context.Context, c *call, q *workqueue.Queue[string]) (wor
 	}
 
 	count, err := q.CancelAll(ctx, workqueue.Filter{PayloadContains: text}, "refunded "+text)
-	if !errors.Is(err, consensus.ErrVersion) {
-		c.check("selected", err != nil || count == 1 || c.undone(), "%d tasks were cancelled", count)
-		return ids[1], c.frees(err)
-	}
-
-	pending := workqueue.Filter{States: []string{"scheduled", "ready"}, IDs: ids}
-	count, errPurge := q.Purge(ctx, pending)
-	if errPurge != nil {
-		return "", errPurge
-	}
-	c.check("selected", count == 2, "%d of 2 tasks were left after ErrVersion", count)
-	return "", err
+	c.check("selected", err != nil || count == 1 || c.undone(), "%d tasks were cancelled", count)
+	return ids[1], c.frees(err)
 }
 
 func findCancelled(ctx context.Context, c *call, q *workqueue.Queue[string], id workqueue.TaskID) error {

@@ -25,7 +25,7 @@ func checkRegisters(h *History, fail report) {
 		}
 		log.Add(e.Key, e, result, int64(e.Start), int64(e.End))
 	}
-	if err := history.Search(&log, "", stepRegister, maxSteps); err != nil {
+	if err := history.Search(&log, maxSteps, "", stepRegister); err != nil {
 		fail(err.Error())
 	}
 	final := group(h.ok(event.FinalGet), byKey)

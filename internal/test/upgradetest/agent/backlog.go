@@ -47,13 +47,13 @@ func backlogCommand(ctx context.Context, n *node.Node, command, arg string) (str
 		return "null", ticks.Cron(ctx, "seconds", workqueue.Every(time.Second), time.Time.Unix, workqueue.RunAll)
 
 	case "tasks":
-		return number(countAscending(ctx, tasks, false))
+		return number(countAscending(ctx, tasks))
 
-	case "ticks": // "ticks with-gaps" allows missing ticks, but no repeated ones
+	case "ticks":
 		if schedules, err := ticks.Crons(ctx); err != nil || len(schedules) != 1 {
 			return "", errors.Join(fmt.Errorf("found %d schedules instead of 1", len(schedules)), err)
 		}
-		return number(countAscending(ctx, ticks, arg == "with-gaps"))
+		return number(countAscending(ctx, ticks))
 
 	case "hold": // four workers whose tasks never end
 		go func() {
@@ -97,9 +97,8 @@ func submitNumbers(ctx context.Context, q *workqueue.Queue[int64], count int64) 
 	return nil
 }
 
-// countAscending counts the tasks of a queue. It fails if their payloads repeat a number or go back,
-// or if they skip one without allowGaps.
-func countAscending(ctx context.Context, q *workqueue.Queue[int64], allowGaps bool) (int64, error) {
+// countAscending counts the tasks of a queue. It fails if their payloads repeat or skip a number, or go back.
+func countAscending(ctx context.Context, q *workqueue.Queue[int64]) (int64, error) {
 	var count, previous int64
 	for task, err := range q.List(ctx, workqueue.Filter{}) {
 		if err != nil {
@@ -110,8 +109,7 @@ func countAscending(ctx context.Context, q *workqueue.Queue[int64], allowGaps bo
 			return 0, err
 		}
 
-		follows := payload == previous+1 || (allowGaps && payload > previous)
-		if count > 0 && !follows {
+		if count > 0 && payload != previous+1 {
 			return 0, fmt.Errorf("task %s has the payload %d after %d", task.ID, payload, previous)
 		}
 		count, previous = count+1, payload

@@ -26,10 +26,9 @@ const (
 
 // feature is one kind of stored data. Its functions use only the exported API.
 type feature struct {
-	name     string
-	since    int  // the first release that has it
-	until    int  // if set, the last release for which it is checked
-	schedule bool // it stores a schedule
+	name  string
+	since int // the first release that has it
+	until int // if set, the last release for which it is checked
 
 	fill func(*dataset) // stores the data
 	read func(*dataset) // reads it without a change, both after fill and before use; it may be nil
@@ -50,16 +49,15 @@ var features = []feature{
 	{name: "tasks", fill: fillTasks, read: readTasks, use: useTasks},
 	{name: "timers", fill: fillTimers, use: useTimers},
 	{name: "paused queue", fill: fillPaused, use: usePaused},
-	{name: "custom schedule", until: 1, schedule: true, fill: fillCron, read: readCron, use: useCron},
+	{name: "custom schedule", until: 1, fill: fillCron, read: readCron, use: useCron},
 }
 
 // manifest is the file in which the build that fills a dataset describes it to the build that verifies it.
 type manifest struct {
-	Level     int // the dataset has the features of this release
-	Schedules bool
-	Large     bool          // it has a command of 1 MiB, whose resent copies can fill the log of a busy host and cause a snapshot
-	ClockLag  time.Duration // of the cluster clock before the dataset was filled, if Level is 1
-	Notes     map[string]json.RawMessage
+	Level    int           // the dataset has the features of this release
+	Large    bool          // it has a command of 1 MiB, whose resent copies can fill the log of a busy host and cause a snapshot
+	ClockLag time.Duration // of the cluster clock before the dataset was filled, if Level is 1
+	Notes    map[string]json.RawMessage
 }
 
 // dataset is some data of every feature, under a prefix. Verifying consumes it.
@@ -80,10 +78,9 @@ type dataset struct {
 func (a *agent) fill(ctx context.Context, path string, level int, options []string) {
 	d := &dataset{Node: a.node, config: a.config, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
 	d.manifest = manifest{
-		Level:     level,
-		Schedules: !slices.Contains(options, "no-schedules"),
-		Large:     slices.Contains(options, "large"),
-		Notes:     map[string]json.RawMessage{},
+		Level: level,
+		Large: slices.Contains(options, "large"),
+		Notes: map[string]json.RawMessage{},
 	}
 	d.ClockLag = d.clockLag()
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
@@ -100,7 +97,7 @@ func (a *agent) verify(ctx context.Context, path string, options []string) {
 // run runs the steps of each feature that the dataset has.
 func (d *dataset) run(steps func(feature) []func(*dataset)) {
 	absent := func(f feature) bool {
-		return f.since > d.Level || (f.until != 0 && f.until < d.Level) || (f.schedule && !d.Schedules)
+		return f.since > d.Level || (f.until != 0 && f.until < d.Level)
 	}
 	concurrently(slices.DeleteFunc(slices.Clone(features), absent), func(f feature) {
 		for _, step := range steps(f) {

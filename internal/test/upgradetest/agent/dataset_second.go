@@ -17,7 +17,7 @@ import (
 
 func init() {
 	features = append(features,
-		feature{name: "schedule", since: 2, schedule: true, fill: fillSchedule, use: useSchedule},
+		feature{name: "schedule", since: 2, fill: fillSchedule, use: useSchedule},
 		feature{name: "tenants", since: 2, fill: fillTenants, read: readTenants, use: useTenants},
 		feature{name: "limits", since: 2, fill: fillLimits, read: readLimits},
 		feature{name: "deleted names", since: 2, fill: fillDeleted, use: useDeleted},

@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"iter"
 	"strings"
 	"time"
 
@@ -14,7 +15,7 @@ func init() {
 	features = append(features,
 		feature{name: "kept keys and payloads", since: 7, fill: fillKept, read: readKept, use: useKept},
 		feature{name: "ends", since: 7, fill: fillEnds, use: useEnds},
-		feature{name: "runs of a schedule", since: 7, schedule: true, fill: fillRuns, read: readRuns, use: useRuns},
+		feature{name: "runs of a schedule", since: 7, fill: fillRuns, read: readRuns, use: useRuns},
 	)
 }
 
@@ -147,4 +148,12 @@ func useRuns(d *dataset) {
 	finishTasks(d, q, "report")
 	expectEqual("purged", must(q.Purge(d.ctx, wq.Filter{States: []string{"done"}})), 1)
 	expectRuns(d, "dead", "done", "skipped")
+}
+
+// firstPair returns the first pair of a sequence, or zero values if it has none.
+func firstPair[T any](seq iter.Seq2[T, error]) (v T, err error) {
+	for v, err = range seq {
+		break
+	}
+	return v, err
 }

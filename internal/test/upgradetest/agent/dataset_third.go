@@ -31,7 +31,7 @@ func init() {
 		feature{name: "task groups", since: 3, fill: fillGroup, read: readGroup, use: useGroup},
 		feature{name: "debounce", since: 3, fill: fillDebounced, read: readDebounced, use: useDebounced},
 		feature{name: "overrides", since: 3, fill: fillOverrides, read: readOverrides, use: useOverrides},
-		feature{name: "paused schedule", since: 3, schedule: true, fill: fillPausedSchedule, use: usePausedSchedule},
+		feature{name: "paused schedule", since: 3, fill: fillPausedSchedule, use: usePausedSchedule},
 		feature{name: "signals", since: 3, fill: fillSignals, read: readSignals, use: useSignals},
 		feature{name: "shards", since: 3, fill: fillShards, read: readShards, use: useShards},
 		feature{name: "retained lock", since: 3, fill: fillRetained, read: readRetained, use: useRetained},

@@ -135,13 +135,7 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 	case "mail":
 		return mailCommand(ctx, n, arg)
 
-	case "texts":
-		return "null", textsCommand(ctx, n, arg)
-
-	case "saga":
-		return sagaCommand(ctx, n, arg)
-
-	case "fill": // MANIFEST LEVEL [no-schedules] [large]
+	case "fill": // MANIFEST LEVEL [large]
 		a.fill(ctx, arg, must(strconv.Atoi(args[1])), args)
 		return "null", nil
 

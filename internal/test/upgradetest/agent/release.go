@@ -19,7 +19,3 @@ func setFinalizeAfter(*node.Config, time.Duration) {}
 func finalize(context.Context, *node.Node) error { return errors.ErrUnsupported }
 
 func crashOnceFinalized(*node.Node) {}
-
-func sagaCommand(context.Context, *node.Node, string) (string, error) {
-	return "", errors.ErrUnsupported
-}

@@ -136,7 +136,7 @@ function nodeActions(n) {
   ];
 }
 
-// schedulingDelay shows a dash for a node that reports none, such as one of an older build.
+// schedulingDelay shows a dash for a node that reports none.
 function schedulingDelay(ns) {
   if (ns == null) return muted('–');
   if (ns === 0) return muted('< 10 ms');

@@ -57,7 +57,7 @@ func storedState(dir *datadir.Dir, height uint64) (*app.App, error) {
 			return nil, err
 		}
 		if sum := [sha256.Size]byte(header.AppHash); sha256.Sum256(state) == sum {
-			return app.Restore(state, sum)
+			return app.FromCheckpoint(state, sum)
 		}
 	}
 	origin, err := dir.Origin()
@@ -65,7 +65,7 @@ func storedState(dir *datadir.Dir, height uint64) (*app.App, error) {
 	case err != nil:
 		return nil, err
 	case origin != nil:
-		return app.Restore(origin, sha256.Sum256(origin))
+		return app.FromCheckpoint(origin, sha256.Sum256(origin))
 	}
 	return app.New(dir.First)
 }

@@ -51,7 +51,7 @@ func DecodeExport(file []byte) (ExportInfo, *app.App, error) {
 		return ExportInfo{}, nil, fmt.Errorf("%w: it has a newer format; run a newer build", ErrExport)
 	}
 	info := ExportInfo{State: sha256.Sum256(file[start:end]), Time: time.Unix(number(file[len(exportLine):], 0), 0).UTC()}
-	state, err := app.Restore(file[start:end], info.State)
+	state, err := app.FromCheckpoint(file[start:end], info.State)
 	if err != nil {
 		return ExportInfo{}, nil, fmt.Errorf("%w: %w", ErrExport, err)
 	}

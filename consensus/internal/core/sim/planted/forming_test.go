@@ -259,7 +259,7 @@ var formingBugs = []bug{
 	},
 	{
 		name: "the network stops the generation that the store keeps",
-		file: forming + "meet.go", find: "own.CanPause &&", with: "!BUG && $0",
+		file: forming + "meet.go", find: "own.Lineage.Claimed && !newcomerBeside(own, other)", with: "!BUG && $0",
 		test: meetingTable,
 	},
 	{
