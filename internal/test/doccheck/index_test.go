@@ -11,8 +11,7 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	index := strings.Join(readPage(t, "docs/README.md").prose, "\n")
 	for _, name := range filesWith(t, checkout, ".md") {
 		target, inManual := strings.CutPrefix(name, "docs/")
-		_, forwards := forwardingPages[name]
-		if !inManual || forwards || target == "README.md" {
+		if !inManual || target == "README.md" {
 			continue
 		}
 		if !strings.Contains(index, "]("+target+")") {
