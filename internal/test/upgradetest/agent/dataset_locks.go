@@ -94,7 +94,7 @@ func readSession(d *dataset) {
 }
 
 // keepsLeases reports whether the locks of a long session are still taken, although the session is gone.
-func (d *dataset) keepsLeases() bool { return d.succeeded && d.Level >= 4 }
+func (d *dataset) keepsLeases() bool { return d.succeeded }
 
 // takeKeptLock checks that a lock stays taken until it is revoked, and then gets a token above last.
 func takeKeptLock(d *dataset, name string, last lock.Token) {
