@@ -113,8 +113,8 @@ func TestAmbiguousSecretFilesAreRefusedWithoutQuotingThem(t *testing.T) {
 		hexSecret + "\ufeff" + secondSecret:     "line 1 contains a byte order mark",
 		hexSecret + "\n" + wide:                 "line 2 contains NUL bytes",
 		hexSecret + "\n" + wide[2:]:             "line 2 contains NUL bytes",
-		wide + hexSecret + "\r\n":               "line 2 is not valid text",
-		wide + "x":                              "line 2 is not valid text",
+		wide + hexSecret + "\r\n":               "line 2 is not ASCII",
+		wide + "x":                              "line 2 is not ASCII",
 		strings.Repeat(hexSecret, 1<<16):        "is larger than",
 	} {
 		_, _, err := secretsOf(t, content)
@@ -135,6 +135,20 @@ func TestSecretFilesThatWouldGiveAnotherSecretAreRefused(t *testing.T) {
 	} {
 		_, _, err := secretsOf(t, content)
 		require.ErrorContains(t, err, says, "%q", content)
+	}
+}
+
+// A secret is rotated by appending a line, which a shell does in ASCII.
+func TestASCIIThatIsAppendedToUTF16IsRefused(t *testing.T) {
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		for _, end := range []string{"", "\r\n"} {
+			for _, appended := range []string{
+				secondSecret, secondSecret + "\n", secondSecret + "x\n", secondSecret + "\r\n", "\n" + secondSecret + "\n",
+			} {
+				_, _, err := secretsOf(t, asUTF16(order, "\ufeff"+hexSecret+end)+appended)
+				require.ErrorContains(t, err, "save the whole file as UTF-8", "%v %q %q", order, end, appended)
+			}
+		}
 	}
 }
 
