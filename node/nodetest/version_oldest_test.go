@@ -107,6 +107,48 @@ func TestNodesWithoutDisksBootstrapOnlyOnceASkippedReleaseHasStopped(t *testing.
 	})
 }
 
+// A node that has company dials only one of its seeds in each round.
+func TestNodesWithManySeedsKeepKnowingOfASkippedRelease(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		u := upgrading{nodetest.Empty(t, 20, nodetest.Configure(func(i int, c *node.Config) {
+			if c.Dir, c.Expect = "", 3; i == 0 {
+				c.Expect, c.Join, c.FoundAlone = 1, nil, true
+			}
+		})), t, 3}
+		u.restartAt(skipped, 0)
+		u.beginAt(current, 1, 2)
+		for range 6 {
+			requireBothWaysOut(t, u.Node(1).Ready(u.ctx()))
+		}
+	})
+}
+
+func TestAnOnlyVoterRaisesNoClusterWhileAMemberOfASkippedReleaseRuns(t *testing.T) {
+	inOldestTest(t, func(t *testing.T) {
+		u := upgrading{nodetest.Empty(t, 2, nodetest.Configure(func(i int, c *node.Config) {
+			c.Expect, c.Join, c.FinalizeAfter = 1-i, c.Join[:1], upgradeWait
+		})), t, 2}
+		u.restartAt(skipped, 0, 1)
+		u.add(1, 1)
+		time.Sleep(10 * time.Second)
+
+		u.Crash(0)
+		u.beginAt(current, 0)
+		for range 2 {
+			require.ErrorContains(t, u.Node(0).Ready(u.ctx()), "deploy the releases in between first, or stop all nodes")
+		}
+		u.restartAt(skipped, 0)
+		u.add(1, 2)
+
+		u.Crash(0)
+		u.beginAt(current, 0)
+		u.restartAt(current, 1)
+		u.add(1, 3)
+	})
+}
+
 func TestAMajorityIsRaisedWhileAVoterIsDown(t *testing.T) {
 	inOldestTest(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{skipped, skipped, skipped})

@@ -114,7 +114,8 @@ func (f *Bootstrapper) lockedOut() error {
 	return nil
 }
 
-var errOlderCluster = errors.New("nodes of an older release are running, so this node bootstraps no cluster beside them")
+var errOlderCluster = errors.New("nodes of an older release are running, so this node bootstraps no cluster beside them: " +
+	"stop or upgrade them")
 
 var errLockedOut = errors.New("a cluster has refused this node because its build is too old, so it bootstraps no other: " +
 	"upgrade it, or restart it if that cluster has stopped for good or is not the one to join")

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
@@ -10,12 +11,14 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
-// A build makes no call below version.Oldest, because the state machine would ignore parts of it there, such as the
-// filter of a purge. The wait is in the client, because a leader of the previous release accepts such calls.
+// A build sends no command and no linearizable read below version.Oldest, because the state machine would ignore
+// parts of it there, such as the filter of a purge. The wait is in the client, because a leader of the previous
+// release accepts such calls.
 
 const (
 	// maxRaisePause limits the pause between two requests for the raise, and between two reads of the version.
@@ -29,6 +32,7 @@ const (
 func (e *Engine) raiseToOldest(ctx context.Context) {
 	retry := wait.Backoff{First: e.cfg.Pace.Tick, Max: maxRaisePause}
 	for retry.Sleep(ctx) && e.versions.Cluster() < e.versions.Oldest() {
+		e.redialOlderPeers(ctx)
 		if e.versions.Cluster() == 0 || !e.driver.Linked() {
 			retry.Reset()
 			continue
@@ -50,6 +54,24 @@ func (e *Engine) raiseToOldest(ctx context.Context) {
 			e.raiseObstacle.Store(new(outcome.DescribeBlockers(blockers)))
 		}
 	}
+}
+
+// redialOlderPeers finds out whether the members that were refused for their build still run. While one does, this
+// node neither bootstraps nor raises a cluster. Gossip alone dials each seed too rarely for that.
+func (e *Engine) redialOlderPeers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, config.VersionGrace(e.cfg.Pace))
+	defer cancel()
+
+	var dials sync.WaitGroup
+	for _, addr := range hidden.Of(e.cfg.Transport).OlderPeerAddrs() {
+		dials.Go(func() {
+			// The transport records what the greeting shows.
+			if conn, err := e.cfg.Transport.DialGossip(ctx, addr, ""); err == nil {
+				_ = conn.Close() // nothing was written
+			}
+		})
+	}
+	dials.Wait()
 }
 
 // pollVersion reads the cluster version once a call waits for it, until it is high enough. A node without a
@@ -90,7 +112,9 @@ func (e *Engine) belowOldest() error {
 	}
 
 	step := "upgrade a node that may vote, which raises it, or run 'clatter version finalize' of the nodes' release"
-	if obstacle := e.raiseObstacle.Load(); obstacle != nil {
+	if older := hidden.Of(e.cfg.Transport).OlderPeer(); older != nil {
+		step = older.Error()
+	} else if obstacle := e.raiseObstacle.Load(); obstacle != nil {
 		step = "the leader cannot raise it: " + *obstacle
 	} else if !e.cfg.NonVoter {
 		step = "the leader has not raised it yet"

@@ -12,8 +12,7 @@ import (
 // voter). Integers are unsigned varints; a body has its length in front.
 //
 //	hello    version, genesis hash, sessions...  first frame of a command stream
-//	welcome  term, ticket                        the sessions' events go here from now on; the first
-//	                                             two releases neither send nor read the ticket
+//	welcome  term, ticket                        the sessions' events go here from now on
 //	moved    term, name of the leader            this voter does not lead; "" if nobody does; it ends
 //	commands (id, body)...                       body is an encoded command.Cmd
 //	queries  (id, body)...                       body is an encoded command.Query

@@ -14,7 +14,7 @@ import (
 
 // A retired log belongs to a Raft ID that the directory had earlier. It never takes part in Raft again,
 // but may be the last copy of the state. Its files keep their names until the next log is created, and
-// then get retiredSuffix. Builds that do not know the suffix ignore such files.
+// then get retiredSuffix.
 const retiredSuffix = ".retired"
 
 // fileSet is the part of a directory with or without retiredSuffix.
