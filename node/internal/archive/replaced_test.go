@@ -27,7 +27,7 @@ func (f *fleet) restoreOver(n *node.Node) string {
 func TestTheLastBackupBeforeARestoreStaysForAWeek(t *testing.T) {
 	testsize.Medium(t)
 	inBubble(t, func(f *fleet) {
-		f.cfg.Backups.Keep, f.cfg.Backups.Key = backup.Retention{Last: 1}, "the key of these backups"
+		f.cfg.Backups.Keep, f.cfg.Backups.Key = backup.Retention{Last: 1, Hourly: -1, Daily: -1}, "the key of these backups"
 		n := f.single()
 		large := make([]byte, 400<<10) // only the start of such a backup is read
 		_, _ = rand.Read(large)
@@ -54,7 +54,7 @@ func TestTheLastBackupBeforeARestoreStaysForAWeek(t *testing.T) {
 func TestRepeatedRestoresDoNotFillTheStore(t *testing.T) {
 	testsize.Medium(t)
 	inBubble(t, func(f *fleet) {
-		f.cfg.Backups.Keep = backup.Retention{Last: 1}
+		f.cfg.Backups.Keep = backup.Retention{Last: 1, Hourly: -1, Daily: -1}
 		n := f.single()
 		var last []string
 		for range 7 {
