@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/ingress"
 	"github.com/clatter-go/clatter/node/internal/certfile"
 )
 
@@ -30,7 +31,7 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 
 	secure := config != nil && (h.cfg.Authenticate != nil || h.cfg.TokenFile != "" ||
 		config.ClientAuth >= tls.VerifyClientCertIfGiven || config.GetConfigForClient != nil)
-	if !secure && !isLocal(l.Addr()) {
+	if !secure && !ingress.IsLocalAddr(l.Addr()) {
 		return invalid("%s is not a loopback address, so the API needs TLS, and client certificates, TokenFile or Authenticate", l.Addr())
 	}
 	if config != nil && config.ClientAuth >= tls.VerifyClientCertIfGiven && config.ClientCAs == nil && config.GetConfigForClient == nil {

@@ -50,7 +50,7 @@ func TestDoctorAndTheDashboardReportShardsWithoutListingTheirLocks(t *testing.T)
 		dashboard := ui.Handler(n, ui.Config{})
 		get := func(view string) string {
 			w := httptest.NewRecorder()
-			dashboard.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/_clatter/api/"+view, nil))
+			dashboard.ServeHTTP(w, localRequest(t.Context(), "/_clatter/api/"+view))
 			require.Equal(t, http.StatusOK, w.Code)
 			return w.Body.String()
 		}

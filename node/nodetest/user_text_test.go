@@ -173,7 +173,7 @@ func handlerPage(t *testing.T, n *node.Node, path string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	w := httptest.NewRecorder()
-	n.Handler().ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil))
+	n.Handler().ServeHTTP(w, localRequest(ctx, path))
 	require.Equal(t, http.StatusOK, w.Code, path)
 	return w.Body.String()
 }
@@ -224,4 +224,11 @@ func TestTheHandlerShowsNoKeys(t *testing.T) {
 		require.NoError(t, check(ctx), "a free lock is listed too")
 		require.Contains(t, handlerPage(t, n, "/report"), `"name":"invoice/42"`)
 	})
+}
+
+// localRequest is a request from this machine, which is shown whole names.
+func localRequest(ctx context.Context, path string) *http.Request {
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+path, nil)
+	r.RemoteAddr = "127.0.0.1:40000"
+	return r
 }

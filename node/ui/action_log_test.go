@@ -66,8 +66,8 @@ func TestTheLogOfAnActionNamesItsSenderAndNoSecret(t *testing.T) {
 
 			lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 			require.Len(t, lines, 2)
-			require.Contains(t, lines[0], ":1234 "+test.want+"result=")
-			require.Contains(t, lines[1], ":1234 "+test.want+"err=")
+			require.Contains(t, lines[0], ":40000 "+test.want+"result=")
+			require.Contains(t, lines[1], ":40000 "+test.want+"err=")
 			require.Equal(t, 2, log.Count("account=ops"))
 			require.NotContains(t, log.String(), "secret")
 		}

@@ -5,9 +5,9 @@
 //
 // The pages are embedded, update every second and request nothing from other hosts.
 //
-// By default the dashboard is read-only and hides values and payloads. It still shows names of
-// nodes, locks, queues and keys to everyone who can reach it, so put your own authentication in
-// front of it. [Config.Authorize] enables values and actions.
+// By default the dashboard answers only on localhost, is read-only, and hides values and payloads.
+// Behind your own authentication, [Config.Authorize] admits other machines, and enables values and
+// actions.
 //
 // # Requests
 //
