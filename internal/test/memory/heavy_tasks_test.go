@@ -140,7 +140,7 @@ func TestTheDoctorsAdviceEndsTheCrashesOfAHeavyBacklog(t *testing.T) {
 	c.expectKills.Store(false)
 
 	c.awaitStats("the end of the backlog", func(s workqueue.Stats) bool { return s.Done+s.Dead == tasks })
-	out, err := c.command(cli, "tasks redrive "+exportQueue+" --yes", proc.Patience)
+	out, err := c.command(cli, "tasks redrive "+exportQueue+" --all --yes", proc.Patience)
 	require.NoError(t, err, out)
 	c.awaitStats("the redriven tasks", func(s workqueue.Stats) bool { return s.Done == tasks })
 	out, _ = c.command(cli, "doctor", proc.Patience)

@@ -169,7 +169,7 @@ func TestUniqueWindowsThatEndSoonAreNotAStuckCluster(t *testing.T) {
 
 func TestAdviceFreesExpiredTasks(t *testing.T) {
 	testsize.Large(t)
-	for _, command := range [][]string{{"tasks", "redrive", "q", "--expired"}, {"tasks", "purge", "q"}} {
+	for _, command := range [][]string{{"tasks", "redrive", "q", "--expired"}, {"tasks", "purge", "q", "--all"}} {
 		t.Run(command[1], func(t *testing.T) {
 			onPlatform(t, func(p *platform) {
 				c := p.tightCluster(1)
@@ -182,7 +182,7 @@ func TestAdviceFreesExpiredTasks(t *testing.T) {
 				f := c.awaitStuck()
 				require.Contains(p, f.Problem, "MiB are expired tasks")
 				require.Regexp(p, `tasks redrive q --expired'.*tasks purge --help`, f.Action)
-				require.NotContains(p, f.Action, "tasks redrive q'")
+				require.NotContains(p, f.Action, "tasks redrive q --all")
 
 				c.handle(q, taking(0))
 				c.ok(c.first, append(command, "--yes")...)

@@ -40,7 +40,7 @@ func TestTheAdviceForAStuckRunWorksInAShell(t *testing.T) {
 	require.Equal(t, saga.Stuck, run.Status)
 
 	advice, _ := deathlog.SagaAdvice(saga.Prefix + name)
-	require.Contains(t, c.fails(t, exitUsage, "tasks", "redrive", saga.Prefix+name), advice)
+	require.Contains(t, c.fails(t, exitUsage, "tasks", "redrive", saga.Prefix+name, "--all"), advice)
 	_, args, _ := strings.Cut(advice, ": clatter ")
 	pasted := exec.CommandContext(ctx, "sh", "-c", `"$0" `+args, binary)
 	pasted.Env = c.command().Env

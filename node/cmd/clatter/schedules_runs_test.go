@@ -33,7 +33,7 @@ func TestAScheduleShowsItsRunsAndDoctorNotesAFailedOne(t *testing.T) {
 		require.Regexp(p, `"last_run": \{[^}]*"state": "dead"`, m.exits(exitOK, "schedules", "list", "-o=json").stdout)
 
 		// The schedule remembers the outcome of a task that is gone.
-		m.exits(exitOK, "tasks", "purge", "mail", "-y")
+		m.exits(exitOK, "tasks", "purge", "mail", "--all", "-y")
 		require.Contains(p, m.exits(exitOK, "doctor").stdout, `The last run of schedule "digest"`)
 		f := p.finding(m.pod, "schedule_failed")
 		require.Equal(p, doctor.Note, f.Severity)

@@ -48,8 +48,8 @@ func TestARedriveInTheQueueOfASagaPrintsNothingBesideItsJSON(t *testing.T) {
 		m := newMailRig(p)
 		m.exits(exitOK, "tasks", "submit", "--create", queue, "1")
 
-		require.Contains(p, m.exits(exitOK, "tasks", "redrive", queue, "-y").stderr, "clatter sagas redrive")
-		r := m.exits(exitOK, "tasks", "redrive", queue, "-y", "-o=json")
+		require.Contains(p, m.exits(exitOK, "tasks", "redrive", queue, "--all", "-y").stderr, "clatter sagas redrive")
+		r := m.exits(exitOK, "tasks", "redrive", queue, "--all", "-y", "-o=json")
 		require.True(p, json.Valid([]byte(r.stdout+r.stderr)), "%s%s", r.stdout, r.stderr)
 	})
 }

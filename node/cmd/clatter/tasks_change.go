@@ -126,6 +126,7 @@ func (s *taskSelection) byText() bool { return s.ErrContains != "" || s.PayloadC
 
 func (s *taskSelection) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
+	flags.BoolVar(&s.all, "all", false, "every such task of the queue")
 	flags.StringVar(&s.OrderKey, "order-key", "", "only tasks with this order `key`")
 	flags.StringVar(&s.Key, "key", "", "only tasks with this order, unique or fair `key`")
 	flags.StringVar((*string)(&s.Group), "group", "", "only the members of the group with this `ID`")
@@ -135,7 +136,11 @@ func (s *taskSelection) add(cmd *cobra.Command) {
 	markSelectors(cmd, "order-key", "key", "group", "older-than", "error", "payload")
 }
 
+// complete insists on a selection, so that an empty shell variable in place of the IDs does not select the whole queue.
 func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
+	if len(ids) == 0 && !s.all && !filtersTasks(cmd.Flags()) {
+		return usageErrorf("name the tasks by ID, select them with a flag such as --key, or use --all")
+	}
 	if cmd.Flags().Changed("limit") && s.Limit < 1 {
 		return usageErrorf("--limit %d: use a positive number, or leave the flag out for all", s.Limit)
 	}
@@ -145,7 +150,6 @@ func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
 
 func (s *taskSelection) addUnfinished(cmd *cobra.Command, defaultStates string) {
 	s.add(cmd)
-	cmd.Flags().BoolVar(&s.all, "all", false, "every such task of the queue")
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default "+defaultStates+")")
 	completeWith(cmd, "state", inspect.States...)
 }
@@ -155,12 +159,8 @@ func filtersTasks(flags *pflag.FlagSet) bool {
 	return slices.ContainsFunc(filters, flags.Changed)
 }
 
-// completeUnfinished is complete for a command that applies to some states only. It insists on a
-// selection, so that an empty shell variable in place of the IDs does not select the whole queue.
+// completeUnfinished is complete for a command that applies to some states only.
 func (s *taskSelection) completeUnfinished(cmd *cobra.Command, ids []string, states ...string) error {
-	if len(ids) == 0 && !s.all && !filtersTasks(cmd.Flags()) {
-		return usageErrorf("name the tasks by ID, select them with a flag such as --state, or use --all")
-	}
 	if err := rejectEmpty(cmd.Flags(), "state"); err != nil {
 		return err
 	}
@@ -301,11 +301,12 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 	var expired bool
 	s := taskSelection{redrive: true}
 	cmd := &cobra.Command{
-		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; without IDs all that have not expired, after asking",
+		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; with --all, those that have not expired",
 		Example: "  clatter tasks redrive mail d1f d20\n  clatter tasks redrive mail --error \"connection refused\"",
 		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask("dead"),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		s.all = s.all || expired
 		err := s.complete(cmd, args[1:])
 		s.States = []string{"dead"}
 		if expired {
@@ -345,8 +346,9 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 func tasksPurgeCommand(a *app) *cobra.Command {
 	s := taskSelection{purge: true}
 	cmd := &cobra.Command{
-		Use: "purge QUEUE [ID...]", Aliases: []string{"delete", "rm"}, Short: "Delete tasks that are not running; without IDs the dead ones",
-		Example: `  clatter tasks purge mail --older-than 7d
+		Use: "purge QUEUE [ID...]", Aliases: []string{"delete", "rm"}, Short: "Delete tasks that are not running; with --all, the dead ones",
+		Example: `  clatter tasks purge mail --all
+  clatter tasks purge mail --older-than 7d
   clatter tasks purge mail --error "no such mailbox"
   clatter tasks purge mail --state ready,scheduled`,
 		Args: argCount(1, -1), ValidArgsFunction: a.completeTask(),

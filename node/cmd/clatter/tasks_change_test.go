@@ -37,7 +37,7 @@ func TestSeveralTasksAreListedAndChanged(t *testing.T) {
 
 	_, err = q.Submit(ctx, "late", workqueue.Deadline(time.Now().Add(-time.Hour)))
 	require.NoError(t, err)
-	require.Contains(t, c.pipe(t, "", "tasks", "redrive", "several", "--yes").stderr, "Some tasks stay dead")
+	require.Contains(t, c.pipe(t, "", "tasks", "redrive", "several", "--all", "--yes").stderr, "Some tasks stay dead")
 	require.Equal(t, "Redrove 1 task.\n", c.ok(t, "tasks", "redrive", "several", "--expired", "--yes"))
 	require.Equal(t, "Cancelled 3 tasks.\n", c.ok(t, "tasks", "cancel", "several", "--all", "--yes"))
 }

@@ -35,7 +35,7 @@ func TestAConfirmationCountsTheTasksThatChange(t *testing.T) {
 
 	_, err = q.Submit(ctx, 1, workqueue.Deadline(time.Now().Add(-time.Hour)))
 	require.NoError(t, err)
-	changesOne("redrive")
+	changesOne("redrive", "--all")
 
 	for _, key := range []workqueue.TaskOption{workqueue.OrderKey("c"), workqueue.FairKey("c")} {
 		_, err := q.Submit(ctx, 1, key)

@@ -32,7 +32,7 @@ func TestAFollowerContinuesAtItsCursorAndReportsGaps(t *testing.T) {
 		require.Regexp(p, "^"+deadLine, r.stdout)
 		require.Empty(p, r.stderr)
 
-		m.exits(exitOK, "tasks", "purge", "mail", "-y")
+		m.exits(exitOK, "tasks", "purge", "mail", "--all", "-y")
 		last := m.attempt("c", dies("again"))
 		require.Regexp(p, `^\S+  gap +-  \S+  missed 1 outcome .*\n\S+  dead +`+last+` .*\n$`,
 			m.background("tasks", "follow", "mail", "--from", cursor)().stdout)

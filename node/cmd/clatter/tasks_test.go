@@ -58,7 +58,10 @@ func TestTasksAreSubmittedShownAndRedriven(t *testing.T) {
 	require.Contains(t, c.fails(t, exitConflict, "queues", "delete", "invoices", "--force", "--yes"), "1 worker node")
 
 	fixed.Store(true)
-	require.Contains(t, c.fails(t, exitUsage, "tasks", "redrive", "invoices"), "Redrive 1 task (dead)")
+	require.Contains(t, c.fails(t, exitUsage, "tasks", "redrive", "invoices", "--all"), "Redrive 1 task (dead)")
+	for _, verb := range []string{"purge", "redrive"} {
+		require.Contains(t, c.fails(t, exitUsage, "tasks", verb, "invoices", "--yes"), "or use --all")
+	}
 	c.ok(t, "tasks", "redrive", "invoices", id)
 	r, err := q.Wait(ctx, workqueue.TaskID(id))
 	require.NoError(t, err)

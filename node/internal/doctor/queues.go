@@ -155,7 +155,7 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 		e.reportOn(q.Name, Note, "dead_tasks",
 			"Count their errors with "+Command("tasks errors", q.Name)+" or list them with "+
 				Command("tasks list --state dead", q.Name)+", fix the cause, and run "+
-				Command("tasks redrive", q.Name)+".",
+				Command("tasks redrive --all", q.Name)+".",
 			"Queue %s has %s.", name, display.Count(dead, "dead task"))
 	}
 	if q.Expired > 0 {

@@ -75,7 +75,7 @@ func redriveStep(h stuck.Holder) string {
 	var steps []string
 	if h.Notable(h.Bytes - h.Expired) {
 		steps = append(steps, "Read the errors with "+Command("tasks list --state dead", h.Name)+
-			", fix their cause, and run "+Command("tasks redrive", h.Name)+".")
+			", fix their cause, and run "+Command("tasks redrive --all", h.Name)+".")
 	}
 	if h.Notable(h.Expired) {
 		steps = append(steps, "If the expired tasks should still run, start their workers and run "+Command("tasks redrive --expired", h.Name)+".")
