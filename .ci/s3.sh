@@ -9,7 +9,7 @@ need_seaweedfs() {
 	micromamba create -y -q -p "$dir" --override-channels -c conda-forge "seaweedfs=$version"
 }
 
-# with_seaweedfs runs its arguments with CLATTER_S3_PORT and S3_SOCKET set, and then stops the server.
+# with_seaweedfs runs its arguments with CLATTER_TEST_S3_PORT and S3_SOCKET set, and then stops the server.
 with_seaweedfs() (
 	need_seaweedfs
 	dir=$tmp/seaweedfs ports=()
@@ -28,7 +28,7 @@ with_seaweedfs() (
 		kill -0 $server 2>/dev/null && [ $SECONDS -lt $deadline ] || { cat "$dir.log" && fail "cannot start SeaweedFS"; }
 		sleep 0.2
 	done
-	CLATTER_S3_PORT=$port S3_SOCKET=$dir/s3.sock "$@"
+	CLATTER_TEST_S3_PORT=$port S3_SOCKET=$dir/s3.sock "$@"
 )
 
 step_s3() { with_seaweedfs go -C node/backup/s3backup test ${CI_TEST_FLAGS:-} -count=1 .; }

@@ -36,7 +36,7 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // connect returns a client for a user of testdata/users.json.
 func connect(t *testing.T, user string, transport *countingTransport) *minio.Client {
-	port := os.Getenv("CLATTER_S3_PORT")
+	port := os.Getenv("CLATTER_TEST_S3_PORT")
 	if port == "" {
 		t.Skip("it needs the server on loopback that `.ci/run s3` starts")
 	}

@@ -11,9 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/logtest"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/configtable"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 // agentConfigOf returns the configuration of an agent with these flags.
@@ -86,9 +88,6 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 }
 
 func TestConfigFromEnvNamesEveryMistake(t *testing.T) {
-	var log logtest.Buffer
-	defer slog.SetDefault(slog.Default())
-	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
 	bad := map[string]string{"EXPECT": "three", "LEAVE_TIMEOUT": "25", "DIR": "", "BACKUP_KEY": "", "PACE": "slow", "LABEL": "gpu", "TLS_CA": "ca.pem", "NON_VOTER": "maybe"}
 	for name, value := range bad {
 		t.Setenv(envPrefix+name, value)
@@ -100,5 +99,24 @@ func TestConfigFromEnvNamesEveryMistake(t *testing.T) {
 		require.ErrorContains(t, err, envPrefix+name)
 	}
 	require.Equal(t, []string{""}, cfg.Join, "Start must see that the seeds were not filled in")
-	require.Contains(t, log.String(), "did_you_mean=CLATTER_JOIN variable=CLATTER_SEEDS")
+	require.ErrorContains(t, err, "CLATTER_SEEDS: there is no such setting; did you mean CLATTER_JOIN?")
+	require.NotContains(t, err.Error(), "a secret")
+}
+
+func TestConfigFromEnvKnowsExactlyTheVariablesOfTheCommands(t *testing.T) {
+	ofCommands := slices.Compact(slices.Sorted(slices.Values(variablesOf(new(app).rootCommand()))))
+	require.ElementsMatch(t, ofCommands, append(configtable.Variables(), setting.OfCommands...))
+
+	for _, name := range []string{"API_TOKEN_FILE", "ADDR", "SERVICE_HOST", "PEERS_PORT_7946_UDP_ADDR", "LOCK"} {
+		t.Setenv(envPrefix+name, "x")
+	}
+	_, err := node.ConfigFromEnv()
+	require.NoError(t, err)
+}
+
+func TestAnUnknownVariableStopsAnAgent(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	refusal := shell{[]string{"CLATTER_DATA_DIR=" + t.TempDir()}}.fails(t, exitUsage, "agent", "--listen", "127.0.0.1:0")
+	require.Contains(t, refusal, "CLATTER_DATA_DIR: there is no such setting; did you mean CLATTER_DIR?")
 }

@@ -152,6 +152,26 @@ func TestASCIIThatIsAppendedToUTF16IsRefused(t *testing.T) {
 	}
 }
 
+func TestWordsBesideARandomSecretCountOnlyOnPurpose(t *testing.T) {
+	const words = "The secret of our cluster"
+	for _, file := range []string{words + "\n" + hexSecret, hexSecret + "\n" + words} {
+		_, _, err := secretsOf(t, file)
+		require.ErrorContains(t, err, "looks like a heading")
+		require.NotContains(t, err.Error(), words)
+		_, err = Keys([]byte(file))
+		require.ErrorContains(t, err, "looks like a heading")
+	}
+
+	for file, want := range map[string][]string{
+		words + "\nand its successor, in words":   {words, "and its successor, in words"},
+		`insecure "` + words + "\"\n" + hexSecret: {words, hexSecret},
+	} {
+		got, _, err := secretsOf(t, file)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+}
+
 func TestLiteralSecretsKeepTheirBytes(t *testing.T) {
 	for _, secret := range []string{
 		"correct horse battery staple", "p#ss;word//with\"marks'", "//8AbCdEfGhIjKlMnOpQrStUvWxYz012345678+/abc=", ";kq3-Zr8!xLw0_Tn5",
@@ -181,8 +201,7 @@ func TestFilesOfRandomBytesKeepTheirSecret(t *testing.T) {
 
 func TestDoubtfulSecretsAreLogged(t *testing.T) {
 	for content, says := range map[string]string{
-		"The secret of our cluster\n" + hexSecret: "if it is a heading",
-		"p\xe4sswort-des-clusters":                "not UTF-8",
+		"p\xe4sswort-des-clusters": "not UTF-8",
 	} {
 		_, logged, err := secretsOf(t, content)
 		require.NoError(t, err)
