@@ -32,7 +32,7 @@ func startWatched(t *testing.T, dir string) *watched {
 	var w watched
 	var err error
 	w.Node, err = node.Start(seam.With(t.Context(), seam.Env{Listen: memnet.New(1).Listen}), node.Config{
-		Dir: dir, Listen: netns.Addr.String() + ":7946", Secret: "a secret of the tests", Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
+		Dir: dir, Expect: 1, Listen: netns.Addr.String() + ":7946", Secret: "a secret of the tests", Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = w.Close() })
@@ -75,7 +75,7 @@ func TestRunEndsWhenTheAddressHasChanged(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(seam.With(t.Context(), seam.Env{Listen: memnet.New(1).Listen}), time.Minute)
 			defer cancel()
-			cfg := node.Config{Dir: t.TempDir(), Listen: netns.Addr.String() + ":7946", Secret: "a secret of the tests", Logger: slog.New(slog.DiscardHandler)}
+			cfg := node.Config{Dir: t.TempDir(), Expect: 1, Listen: netns.Addr.String() + ":7946", Secret: "a secret of the tests", Logger: slog.New(slog.DiscardHandler)}
 			err := node.RunUntil(ctx, nil, cfg, []func(context.Context, *node.Node) error{func(ctx context.Context, _ *node.Node) error {
 				configureNetwork(t, "ip", "address", "del", "192.0.2.1/32", "dev", "lo")
 				configureNetwork(t, "ip", "address", "add", "192.0.2.2/32", "dev", "lo")

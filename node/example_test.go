@@ -13,7 +13,7 @@ import (
 
 func Example() {
 	ctx := context.Background()
-	// A cluster of one. Set Listen, Join, Expect: 3 and Secret for a real one.
+	// A cluster of one. Set Listen, Join, Expect: 3, Secret and Dir for a real one.
 	n, err := node.Start(ctx, node.Config{Name: "alice", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		log.Fatal(err)
@@ -21,7 +21,7 @@ func Example() {
 	defer n.Leave(ctx)
 
 	err = n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error {
-		fmt.Println(n.Name(), "has token", h.Token())
+		fmt.Println(n.Name(), "holds the lock:", h.Valid())
 		return nil
 	})
 	fmt.Println(err)
@@ -29,7 +29,7 @@ func Example() {
 		fmt.Println(m.Name, m.State)
 	}
 	// Output:
-	// alice has token 1
+	// alice holds the lock: true
 	// <nil>
 	// alice alive
 }
@@ -53,13 +53,13 @@ func ExampleAdmin() {
 		fmt.Println(l.Name, "held by", l.Holders[0].Node, l.Holders[0].Label, err)
 	}
 	for e, err := range n.Admin().Elections(ctx, "") {
-		fmt.Println(e.Name, "led by", e.Leader, "in epoch", e.Epoch, err)
+		fmt.Println(e.Name, "led by", e.Leader, err)
 	}
 	r, err := n.Admin().Report(ctx) // all of it in one answer, for graphs and pages
 	fmt.Println(r.Raft.Leader, r.State.Locks.Used, r.State.Elections.Used, err)
 	// Output:
 	// invoice/42 held by alice billing <nil>
-	// compactor led by alice in epoch 1 <nil>
+	// compactor led by alice <nil>
 	// alice 1 1 <nil>
 }
 

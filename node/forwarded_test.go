@@ -67,7 +67,7 @@ func (n *natted) start(join string, hosts ...int) (nodes []*node.Node) {
 		}
 		env := seam.Env{Listen: listen, NewConn: func() (net.PacketConn, error) { return listen(fmt.Sprintf("10.0.0.%d:0", host)) }}
 		started, err := node.Start(seam.With(n.t.Context(), env), node.Config{
-			Name: fmt.Sprint("n", host), Listen: hostAddr(host), Join: []string{join}, Expect: 3, Secret: "a secret of the tests", Logger: quiet(),
+			Name: fmt.Sprint("n", host), Listen: hostAddr(host), Join: []string{join}, Expect: 3, InMemory: true, Secret: "a secret of the tests", Logger: quiet(),
 		})
 		require.NoError(n.t, err)
 		n.t.Cleanup(func() {
@@ -136,7 +136,7 @@ func TestNoClusterFormsBehindABalancerThatMayHideNodes(t *testing.T) {
 	testsize.Large(t)
 	for want, backend := range map[string]func(flow) int{
 		"without session affinity": func(flow) int { return 1 },
-		"may lead to other nodes":  func(flow) int { return 1 + rand.N(4) }, // host 4 is cut off
+		"bootstrap waits until":    func(flow) int { return 1 + rand.N(4) }, // host 4 is cut off
 	} {
 		t.Run(want, func(t *testing.T) {
 			withNAT(t, balanced(backend), func(t *testing.T, n *natted) {

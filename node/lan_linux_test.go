@@ -33,7 +33,7 @@ func requireOneClusterOnLAN(t *testing.T, size int, dir string) {
 	var wg sync.WaitGroup
 	for i := range nodes {
 		cfg := node.Config{
-			Name: fmt.Sprint("n", i), Listen: "0.0.0.0:0", Join: []string{"lan://"}, Expect: 3,
+			Name: fmt.Sprint("n", i), Listen: "0.0.0.0:0", Join: []string{"lan://"}, Expect: 3, InMemory: dir == "",
 			Secret: "the secret of this network" + dir, Logger: slog.New(slog.DiscardHandler),
 		}
 		if dir != "" {

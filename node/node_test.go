@@ -100,7 +100,7 @@ func TestEveryFaultOfAConfigIsNamed(t *testing.T) {
 	}
 	_, err = node.Start(t.Context(), node.Config{Join: []string{"127.0.0.1:1"}, Expect: 1})
 	require.ErrorContains(t, err, "config: Expect:", "every node with this config would found a cluster")
-	_, err = node.Start(t.Context(), node.Config{Listen: "192.0.2.1:0", Secret: "0123456789abcdef"})
+	_, err = node.Start(t.Context(), node.Config{Listen: "192.0.2.1:0", Expect: 1, Secret: "0123456789abcdef"})
 	require.ErrorContains(t, err, "config: Dir:", "a founder that forgets founds again")
 }
 

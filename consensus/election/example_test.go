@@ -32,14 +32,14 @@ func Example() {
 			return err
 		}
 		leader, err := e.Leader(ctx)
-		fmt.Printf("epoch %d: ask %s\n", leader.Epoch, leader.Value)
+		fmt.Printf("ask %s\n", leader.Value)
 		return err
 	})
 	fmt.Println(err)
 	_, err = e.Leader(ctx)
 	fmt.Println(err)
 	// Output:
-	// epoch 1: ask 10.0.0.7:9000
+	// ask 10.0.0.7:9000
 	// <nil>
 	// election "compactor": nobody leads
 }

@@ -30,12 +30,12 @@ func ExampleElection_Observe() {
 			}
 			continue
 		}
-		fmt.Printf("epoch %d: %s\n", l.Epoch, l.Value)
+		fmt.Printf("the primary is %s\n", l.Value)
 		break
 	}
 	// Output:
 	// nobody leads yet
-	// epoch 1: 10.0.0.7:5432
+	// the primary is 10.0.0.7:5432
 }
 
 // Before an update of its machine the leader's place goes to another node.
@@ -65,11 +65,11 @@ func ExampleElection_Transfer() {
 	}
 	fmt.Println(a.Election("primary").Transfer(ctx, "b"))
 	leader, err := a.Election("primary").Leader(ctx)
-	fmt.Println(leader.Node, leader.Epoch, err)
+	fmt.Println(leader.Node, err)
 	cancel()
 	<-done
 	<-done
 	// Output:
 	// <nil>
-	// b 2 <nil>
+	// b <nil>
 }

@@ -166,15 +166,15 @@ func ExampleFrom() {
 			if errors.Is(err, kv.ErrCompacted) {
 				log.Fatal("watch without From, and look at the whole state")
 			}
-			fmt.Println(c.Entry.Key[18:], string(c.Entry.Value))
+			fmt.Println(string(c.Entry.Value))
 			done = c.Rev
 			break // as if the process had ended
 		}
 	}
 	// Output:
-	// 01 sweep
-	// 02 paint
-	// 03 polish
+	// sweep
+	// paint
+	// polish
 }
 
 // A node reads what it has written itself out of its own replica.

@@ -27,9 +27,11 @@ func Example() {
 	defer n.Close()
 
 	store := lock.NewMemoryFence() // a resource that refuses who was overtaken
+	var first lock.Token
 	err := n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error {
+		first = h.Token()
 		return store.Run(ctx, "invoice/42", h.Token(), func(context.Context) error {
-			fmt.Println("posted under token", h.Token())
+			fmt.Println("posted")
 			return nil
 		})
 	})
@@ -38,11 +40,11 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("the next holder has token", h.Token())
+	fmt.Println("the next holder has a higher token:", h.Token() > first)
 	fmt.Println(h.Unlock(ctx))
 	// Output:
-	// posted under token 1
+	// posted
 	// <nil>
-	// the next holder has token 2
+	// the next holder has a higher token: true
 	// <nil>
 }

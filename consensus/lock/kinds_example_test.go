@@ -49,15 +49,15 @@ func ExampleSemaphore() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for name, token := range h.Tokens() {
-		fmt.Println(name, token)
+	for name := range h.Tokens() { // each name has a token of its own
+		fmt.Println(name)
 	}
 	_, err = exports.TryAcquire(ctx, 2)
 	fmt.Println("two more:", errors.Is(err, lock.ErrLocked))
 	fmt.Println(h.Unlock(ctx))
 	// Output:
-	// exports#0 1
-	// exports#1 1
+	// exports#0
+	// exports#1
 	// two more: true
 	// <nil>
 }
@@ -74,13 +74,13 @@ func Example_severalLocks() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for name, token := range h.Tokens() {
-		fmt.Println(name, token)
+	for name := range h.Tokens() { // each name has a token of its own
+		fmt.Println(name)
 	}
 	fmt.Println(h.Unlock(ctx))
 	// Output:
-	// account/ann 1
-	// account/bob 1
+	// account/ann
+	// account/bob
 	// <nil>
 }
 
@@ -91,9 +91,11 @@ func ExampleReentrant() {
 	n := alone(ctx)
 	defer n.Close()
 
+	var last lock.Token
 	book := func(ctx context.Context, what string) error {
 		return n.Mutex("ledger").Do(ctx, func(_ context.Context, h *lock.Hold) error {
-			fmt.Println(what, "under token", h.Token())
+			fmt.Println(what, "under a new token:", h.Token() > last)
+			last = h.Token()
 			return nil
 		}, lock.Reentrant())
 	}
@@ -102,8 +104,8 @@ func ExampleReentrant() {
 	})
 	fmt.Println(err, book(ctx, "fee"))
 	// Output:
-	// debit under token 1
-	// credit under token 1
-	// fee under token 2
+	// debit under a new token: true
+	// credit under a new token: false
+	// fee under a new token: true
 	// <nil> <nil>
 }

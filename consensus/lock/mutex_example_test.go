@@ -25,8 +25,10 @@ func ExampleMutex_Do() {
 
 	// The function's context is cancelled before anyone else can get the lock, so pass it to all real work.
 	// The token rises with every holder, which lets a database refuse a holder that was paused.
+	var last lock.Token
 	send := func(_ context.Context, h *lock.Hold) error {
-		fmt.Println("sending the invoice with token", h.Token())
+		fmt.Println("sending the invoice with a higher token:", h.Token() > last)
+		last = h.Token()
 		return nil
 	}
 
@@ -44,9 +46,9 @@ func ExampleMutex_Do() {
 	}
 	callers.Wait()
 	// Output:
-	// sending the invoice with token 1
-	// sending the invoice with token 2
-	// sending the invoice with token 3
+	// sending the invoice with a higher token: true
+	// sending the invoice with a higher token: true
+	// sending the invoice with a higher token: true
 }
 
 // Lock waits for the lock and returns a hold, which the caller must unlock. Its context limits

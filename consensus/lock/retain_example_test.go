@@ -18,9 +18,11 @@ func ExampleRetain() {
 		return
 	}
 
+	var last lock.Token
 	update := func(opts ...lock.Option) {
 		err := n.Mutex("account/7").Do(ctx, func(_ context.Context, h *lock.Hold) error {
-			fmt.Println("token", h.Token())
+			fmt.Println("new token:", h.Token() > last)
+			last = h.Token()
 			return nil
 		}, opts...)
 		if err != nil {
@@ -31,7 +33,7 @@ func ExampleRetain() {
 	update(lock.Retain(30 * time.Second)) // none: the node still has the lock
 	update(lock.AsyncUnlock())            // any other request recalls it
 	// Output:
-	// token 1
-	// token 1
-	// token 2
+	// new token: true
+	// new token: false
+	// new token: true
 }

@@ -20,14 +20,14 @@ func ExampleDo() {
 	}
 	defer n.Leave(ctx)
 	for range 2 {
-		receipt, replayed, err := once.Do(ctx, n, "payment/42", func(ctx context.Context, t lock.Token) (string, error) {
-			fmt.Println("charging with token", t)
+		receipt, replayed, err := once.Do(ctx, n, "payment/42", func(ctx context.Context, _ lock.Token) (string, error) {
+			fmt.Println("charging")
 			return "receipt 7", nil
 		})
 		fmt.Println(receipt, replayed, err)
 	}
 	// Output:
-	// charging with token 1
+	// charging
 	// receipt 7 false <nil>
 	// receipt 7 true <nil>
 }

@@ -74,7 +74,7 @@ func ExampleSession_Suspend() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("holding with token", h.Token())
+	first := h.Token()
 	id, secret := s.ID(), s.Secret() // to a file that only this program can read
 	if err := s.Suspend(ctx); err != nil {
 		log.Fatal(err)
@@ -100,10 +100,9 @@ func ExampleSession_Suspend() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("holding with token", h.Token())
+	fmt.Println("holding with a higher token:", h.Token() > first)
 	// Output:
-	// holding with token 1
 	// still mine: false
 	// free for others: false
-	// holding with token 2
+	// holding with a higher token: true
 }

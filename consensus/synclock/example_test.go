@@ -14,11 +14,11 @@ func Example() {
 		mu := synclock.New(n.Mutex("reports"), func(err error) { log.Println("lock:", err) })
 		mu.Lock()
 		defer mu.Unlock()
-		fmt.Println("token", mu.Hold().Token())
+		fmt.Println("holding the lock:", mu.Hold().Valid())
 		return nil
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	// Output: token 1
+	// Output: holding the lock: true
 }

@@ -9,7 +9,7 @@ services:
     deploy: {replicas: 3}    # CLATTER_EXPECT or more
     restart: unless-stopped  # an instance exits if its cluster gives way to another; see docs/runbooks/forming.md
     stop_grace_period: 30s   # node.Run takes up to 25 s
-    mem_limit: 1g            # change it together with the last two variables; see docs/operate/memory.md
+    mem_limit: 1g            # the cluster's memory limit follows it; see docs/operate/memory.md
     environment:
       CLATTER_CLUSTER: fleet
       CLATTER_LISTEN: ":7946"
@@ -17,9 +17,8 @@ services:
       CLATTER_JOIN_COMPLETE: "true"   # that name lists every running container
       CLATTER_EXPECT: "3"
       CLATTER_SECRET_FILE: /run/secrets/clatter
+      CLATTER_IN_MEMORY: "true"
       CLATTER_BACKUP_DIR: /backups
-      GOMEMLIMIT: 768MiB
-      CLATTER_MEMORY_BYTES: 150MiB    # once the cluster has a limit, only "clatter limits set" changes it
     healthcheck:             # needs wget in the image; Compose reports a failure but does not restart
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8081/livez/replica"]
       interval: 10s

@@ -47,7 +47,7 @@ func TestTheStatefulSetBootstrapsOnlyWithItsFirstThreePods(t *testing.T) {
 
 	require.Equal(t, node.Config{
 		Cluster: "fleet", Dir: "/data", Listen: ":7946", TCP: node.TCPAccept, SecretFile: "/secret/secret",
-		Join: seeds, JoinComplete: true, Expect: 3, MemoryBytes: 150 << 20,
+		Join: seeds, Expect: 3,
 	}, configOf(t, file, `name: (CLATTER_\w+),?\s+value: "(.*?)"`))
 }
 
@@ -57,7 +57,7 @@ func TestTheStatefulUnitUsesItsStateDirectoryAndNoStore(t *testing.T) {
 
 	require.Equal(t, node.Config{
 		Name: "%l", Cluster: "fleet", Dir: dir, Listen: ":7946", SecretFile: "/etc/fleet/secret",
-		Join: []string{"10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"}, Expect: 3, MemoryBytes: 150 << 20,
+		Join: []string{"10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"}, Expect: 3,
 	}, configOf(t, file, `(CLATTER_\w+)=(\S+)`))
 }
 

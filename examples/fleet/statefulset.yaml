@@ -62,23 +62,19 @@ spec:
             - {name: CLATTER_LISTEN, value: ":7946"}
             - {name: CLATTER_TCP, value: "accept"}   # for the command line, through kubectl port-forward
             # DNS omits pods that wait for a machine or a volume, so later pods could start a second, empty cluster.
-            # The next two variables prevent that together: a new cluster forms only when every name resolves and
+            # The names of the pods prevent that: a new cluster forms only when every name resolves and
             # every address answers, and so never without the first three pods. A restart does not wait for them.
             - name: CLATTER_JOIN
               value: "dns://fleet-peers:7946,fleet-0.fleet-peers:7946,fleet-1.fleet-peers:7946,fleet-2.fleet-peers:7946"
-            - {name: CLATTER_JOIN_COMPLETE, value: "true"}
             - {name: CLATTER_EXPECT, value: "3"}
             - {name: CLATTER_SECRET_FILE, value: "/secret/secret"}
             - {name: CLATTER_DIR, value: "/data"}
-            - {name: GOMEMLIMIT, value: "358MiB"}
-            # Once the cluster has a limit, only "clatter limits set" changes it.
-            - {name: CLATTER_MEMORY_BYTES, value: "150MiB"}
           ports:
             - {name: admin, containerPort: 8081}   # probes, metrics and the dashboard: do not expose it
             # Port 7946 is left out: kubectl refuses to forward a port that is declared only for UDP.
           resources:
             requests: {cpu: 250m, memory: 512Mi}   # any pod may come to hold the whole state
-            limits: {memory: 512Mi}     # change it together with the last two variables; see docs/operate/memory.md
+            limits: {memory: 512Mi}     # the cluster's memory limit follows it; see docs/operate/memory.md
           # A node reads its state before it serves anything. This allows 5 minutes for that.
           startupProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 2, failureThreshold: 150}
           livenessProbe: {httpGet: {path: /livez, port: admin}, timeoutSeconds: 5}

@@ -42,6 +42,6 @@ func TestTheVariablesOfTheManifestTakeEffect(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, node.Config{
 		Name: "visits-1", Dir: "/data", Listen: ":7946", Advertise: "127.0.0.2:7946", Join: []string{"dns://visits-peers:7946"},
-		Expect: 3, TCP: node.TCPAccept, SecretFile: "/secret/secret", MemoryBytes: 150 << 20,
+		Expect: 3, TCP: node.TCPAccept, SecretFile: "/secret/secret",
 	}, cfg)
 }

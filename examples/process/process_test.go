@@ -115,15 +115,15 @@ func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
 	for name := range ts.addrs {
 		running[name] = ts.start(name)
 	}
-	m, _ := ts.wait(0, `(.) holds the lock pacemaker with token 1`)
-	victim := m[1]
+	m, _ := ts.wait(0, `(.) holds the lock pacemaker with token (\d+)`)
+	victim, token := m[1], number(t, m[2])
 	others := strings.Replace("abc", victim, "", 1)
 	m, _ = ts.wait(0, `. ran step ([3-9])`)
 	before := number(t, m[1])
 
 	ts.kill(running[victim])
 	killed := ts.now()
-	m, heir := ts.wait(killed, `([%s]) holds the lock pacemaker with token 2`, others)
+	m, heir := ts.wait(killed, `([%s]) holds the lock pacemaker with token %d`, others, token+1)
 	ts.wait(killed, `[%s] %s failed`, others, victim)
 	for range 3 { // work goes on without it
 		_, heir = ts.wait(heir, `[%s] ran step \d+`, others)

@@ -2,6 +2,7 @@ package races_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -156,8 +157,8 @@ func Example_lateHolder() {
 		check(err)
 		check(lease.Close(ctx)) // ann is paused for longer than it lasts: to the others that looks the same
 		check(bob.Mutex(page).Do(ctx, func(_ context.Context, h *lock.Hold) error { return store(h.Token(), "bob") }))
-		if err := store(h.Token(), "ann"); err != nil {
-			fmt.Println(err)
+		if err := store(h.Token(), "ann"); errors.Is(err, lock.ErrStaleToken) {
+			fmt.Println("ann's token is stale")
 		}
 	}
 
@@ -172,6 +173,6 @@ func Example_lateHolder() {
 	fmt.Println("the last word has", text)
 	// Output:
 	// the last word has ann
-	// fence "sports": token 1 after 2: the fencing token is stale: a later holder was admitted
+	// ann's token is stale
 	// the last word has bob
 }

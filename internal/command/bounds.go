@@ -128,3 +128,13 @@ func (b *Bounds) OnceMemory() uint64 { return min(b.OnceBytes, b.Memory/16) }
 
 // firstBounds is how many bounds cluster version 1 has.
 const firstBounds = 33
+
+// LeastMemory is the lowest Bounds.Memory that nodes set.
+const LeastMemory = 64 << 20
+
+// DeriveMemory sets Bounds.Memory to what a voter has derived from its own memory. The answer is Conflict if the
+// present value was set by Bounds.
+type DeriveMemory struct{ Bytes uint64 }
+
+// Fields implements Message.
+func (m *DeriveMemory) Fields(k *codec.Coder) { k.Uint64(&m.Bytes) }

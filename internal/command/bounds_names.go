@@ -21,7 +21,7 @@ func (b NamedBound) Refuses() bool { return b.ID != NoBound }
 // Named lists the fields of b, always in the same order.
 func (b *Bounds) Named() []NamedBound {
 	return []NamedBound{
-		{Name: "memory_bytes", Max: &b.Memory, Least: 64 << 20, ID: BoundMemory},
+		{Name: "memory_bytes", Max: &b.Memory, Least: LeastMemory, ID: BoundMemory},
 		{Name: "sessions", Max: &b.Sessions, Least: 100, ID: BoundSessions},
 		{Name: "session_answers", Max: &b.Outstanding, Least: 100, ID: BoundOutstanding},
 		{Name: "session_answer_bytes", Max: &b.Answers, Least: 1 << 20, ID: BoundAnswers},

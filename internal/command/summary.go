@@ -13,6 +13,8 @@ type Summary struct {
 	Busiest  []QueueSummary // of those, the most tasks that are ready first
 	Wall     WallClock
 	Bounds   []BoundUsage
+
+	MemoryDerived bool // see DeriveMemory
 }
 
 func (m *Summary) Fields(k *codec.Coder) {
@@ -24,6 +26,9 @@ func (m *Summary) Fields(k *codec.Coder) {
 	codec.List(k, &m.Busiest)
 	m.Wall.Fields(k)
 	codec.List(k, &m.Bounds)
+	if k.Reading || m.MemoryDerived { // the answers of earlier versions stay as they are
+		k.Bool(&m.MemoryDerived)
+	}
 }
 
 // NameSummary is one space of names.

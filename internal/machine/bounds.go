@@ -22,9 +22,10 @@ var defaultBounds = command.Bounds{
 	Memory: 1 << 40, Slice: 250,
 }
 
-// bound changes the bounds.
+// bound changes the bounds. A memory limit that it sets counts as chosen.
 func (m *Machine) bound(a *apply, c *command.Bounds) command.Result {
 	m.limit.Merge(c)
+	m.memoryDerived = m.memoryDerived && c.Memory == 0
 	m.locks.TrimIdle(&a.Step)
 	m.history.skipSummary(a, uint64(len(m.history.kept()))-min(uint64(len(m.history.kept())), m.limit.Events))
 	m.history.trim()

@@ -16,7 +16,7 @@ import (
 // lateInTheHour is a wall time from which a few minutes lead into the next incarnation.
 var lateInTheHour = time.Date(2030, 1, 1, 0, 57, 0, 0, time.UTC)
 
-// startFromClock returns a new cluster, as TokensFromClock starts it.
+// startFromClock returns a new cluster, as a leader without a store starts it.
 func startFromClock(t *testing.T, clusterVersion int, at time.Time) *bulk {
 	c := newBulkAt(t, clusterVersion, time.Second)
 	c.skew = at.UnixNano() - int64(c.clock)

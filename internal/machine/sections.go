@@ -53,6 +53,8 @@ func (m *Machine) sections() []section {
 		{150, version.Third, m.floorFields},
 		{166, version.Fifth, m.onceKeys.Requests.Fields},
 		{167, version.AutomaticRequestIDs, m.onceKeys.Automatic.Fields},
+		{168, version.DerivedMemory, m.derivedMemoryFields},
+		{169, version.HistoryOrigin, m.history.originFields},
 	}
 }
 

@@ -19,7 +19,7 @@ func (m *Machine) summary(q *command.Query) command.Result {
 	}
 	all.Busiest = m.tasks.Busiest(most, m.clock, m.wall)
 	all.Wall = m.wallClock()
-	all.Bounds = m.boundUsage()
+	all.Bounds, all.MemoryDerived = m.boundUsage(), m.memoryDerived
 	return command.Result{Rev: m.LastRev, Body: command.Encode(&all)}
 }
 

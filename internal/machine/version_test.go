@@ -22,7 +22,7 @@ func TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped(t *testing
 	}
 	require.NoError(t, do(command.OpTick))
 	before := m.Digest()
-	require.ErrorContains(t, do(command.OpTick, command.OpRestore+1), "entry 2 has command 52, which this version does not know")
+	require.ErrorContains(t, do(command.OpTick, command.OpRestore+2), "entry 2 has command 53, which this version does not know")
 	require.Equal(t, before, m.Digest(), "nothing of the entry is done")
 	newer := fmt.Sprintf("cluster version %d is newer than this build, which supports up to version %d", version.Newest+1, version.Newest)
 	entry := command.AppendEntry(nil, command.Stamp{Clock: 9}, [][]byte{command.Encode(&command.Cmd{Op: command.OpTick})})

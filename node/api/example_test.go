@@ -13,7 +13,7 @@ import (
 
 // A program in any language adds to a counter with an HTTP request, and Go code sees the result.
 func Example() {
-	err := node.Run(context.Background(), node.Config{}, func(ctx context.Context, n *node.Node) error {
+	err := node.Run(context.Background(), node.Config{InMemory: true}, func(ctx context.Context, n *node.Node) error {
 		handler, err := api.New(n, api.Config{})
 		if err != nil {
 			return err

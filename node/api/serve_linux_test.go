@@ -15,7 +15,7 @@ import (
 )
 
 func TestRequestsThatWaitForMemoryDoNotBlockTheirConnection(t *testing.T) {
-	n, err := node.Start(t.Context(), node.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
+	n, err := node.Start(t.Context(), node.Config{Listen: "127.0.0.1:0", InMemory: true, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -14,15 +14,15 @@ func Example() {
 	ctx := context.Background()
 
 	c := nodetest.New(t, 3)
-	h, err := c.Node(0).Mutex("m").Lock(ctx)
-	fmt.Println("token", h.Token(), err)
+	first, err := c.Node(0).Mutex("m").Lock(ctx)
+	fmt.Println(err)
 	c.Crash(0)
 	c.Restart(0) // on its disk; its new process frees what the old one held
-	h, err = c.Node(1).Mutex("m").Lock(ctx)
-	fmt.Println("token", h.Token(), err)
+	next, err := c.Node(1).Mutex("m").Lock(ctx)
+	fmt.Println("a higher token:", next.Token() > first.Token(), err)
 	// Output:
-	// token 1 <nil>
-	// token 2 <nil>
+	// <nil>
+	// a higher token: true <nil>
 }
 
 // standIn is what examples have instead of a *testing.T.

@@ -42,7 +42,7 @@ func TestMemoryWarningsAreForTheSmallestReplica(t *testing.T) {
 		require.NoError(t, n.Admin().SetLimit(ctx, node.LimitMemoryBytes, 1<<30))
 		time.Sleep(15 * time.Second)
 
-		const advice = "'clatter limits set memory_bytes 153MiB', and use GOMEMLIMIT=358MiB"
+		const advice = "'clatter limits set memory_bytes 153MiB'"
 		require.Regexp(t, "warning memory_at_risk: On n3 .*n0 is unknown.*"+advice, diagnosed(t, n))
 		require.Equal(t, 1, logs[standby].Count(advice))
 		require.Zero(t, logs[1].Count("GOMEMLIMIT")+logs[nonVoter].Count("GOMEMLIMIT"))
@@ -68,7 +68,7 @@ func TestMemoryWarningPrecedesTheLoadOfASnapshot(t *testing.T) {
 		c.Crash(0)
 		c.Reconfigure(0, func(cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		require.NoError(t, c.BeginWithMemory(t.Context(), 0, 2<<20, 0))
-		require.Regexp(t, `(?s)the state is too large[^\n]*snapshot_bytes[^\n]*GOMEMLIMIT=224MiB.*node started`, log.String())
+		require.Regexp(t, `(?s)the state is too large[^\n]*snapshot_bytes[^\n]*344MiB of memory.*node started`, log.String())
 
 		put(t, c.Node(0), "more", "nothing is refused")
 		requireMemoryBytesSoon(t, c.Node(0), 1<<40)

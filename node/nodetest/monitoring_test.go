@@ -486,7 +486,7 @@ func TestMonitoringNamesTheSizesForTheSmallestReplica(t *testing.T) {
 	require.NoError(t, err)
 	var tests []object
 	for limit, advice := range map[string]string{
-		"160432128": "Add memory, or set memory_bytes to at most 160432128 and GOMEMLIMIT to 375390208.",
+		"160432128": "Add memory, or set memory_bytes to at most 160432128.",
 		"0":         "Add memory, because not even the lowest memory_bytes fits.",
 	} {
 		alert := object{"exp_labels": object{"job": "shop", "severity": "warning"}, "exp_annotations": object{

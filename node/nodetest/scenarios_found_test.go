@@ -69,7 +69,7 @@ func TestLateNodesOfTheSameConfigurationFoundNothing(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := nodetest.Empty(t, 5, nodetest.Configure(func(_ int, c *node.Config) { c.Expect = 3 }))
+		c := nodetest.Empty(t, 5, nodetest.Configure(func(_ int, c *node.Config) { c.Expect, c.Join = 3, c.Join[:3] }))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for i := range 3 {
@@ -205,7 +205,7 @@ func TestWhoIsInTheClusterIsNotRefusedByAStranger(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
-			if cfg.Expect = 3; i == 3 {
+			if cfg.Expect, cfg.Join = 3, cfg.Join[:3]; i == 3 {
 				cfg.Secret = strings.Repeat("x", 32)
 			}
 		}))

@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -102,6 +103,8 @@ func TestNodesWithoutDisksBootstrapOnlyOnceASkippedReleaseHasStopped(t *testing.
 		require.ErrorContains(t, err, "bootstraps no cluster beside them")
 
 		u.Crash(0)
+		u.Reconfigure(0, func(c *node.Config) { c.Expect, c.Join, c.FoundAlone = 3, []string{u.At(1)}, false })
+		u.beginAt(current, 0)
 		time.Sleep(30 * time.Second)
 		u.add(1, 1)
 	})
@@ -119,6 +122,7 @@ func TestNodesWithManySeedsKeepKnowingOfASkippedRelease(t *testing.T) {
 		})), t, 3}
 		u.restartAt(skipped, 0)
 		u.beginAt(current, 1, 2)
+		until(t, time.Hour, "a first meeting with the old node", func() bool { return errors.Is(u.Node(1).Ready(u.ctx()), node.ErrRefused) })
 		for range 6 {
 			requireBothWaysOut(t, u.Node(1).Ready(u.ctx()))
 		}

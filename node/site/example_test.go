@@ -41,12 +41,12 @@ func Example() {
 		sites := site.Open(fra)
 		defer func() { _ = sites.Close() }()
 		return sites.At("nyc").Mutex("shared/deploy").Do(ctx, func(_ context.Context, h *lock.Hold) error {
-			fmt.Println("holding nyc's lock with token", h.Token())
+			fmt.Println("holding nyc's lock:", h.Valid())
 			return nil
 		})
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	// Output: holding nyc's lock with token 1
+	// Output: holding nyc's lock: true
 }

@@ -19,7 +19,7 @@ func ListedSeeds(r Roster) ([]netip.AddrPort, time.Time) {
 	if s, ok := r.(optional.Seeds); ok {
 		return s.ListedSeeds()
 	}
-	return r.Seeds(), time.Time{}
+	return r.Seeds(), time.Unix(0, 0) // no lookup has failed, but the list is of unknown age
 }
 
 // Forwards returns the advertised addresses behind the seeds that are known to lead only to members.

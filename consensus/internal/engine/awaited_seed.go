@@ -28,7 +28,7 @@ func (e *Engine) awaitedSeed() error {
 		return nil
 	case leader != e.cfg.Name:
 		return errors.New(awaitsSeed + "; see the log of its leader, " + leader)
-	case e.cfg.Seeded == "":
+	case e.backupStore.Load() == nil && !v.Position().FromClock:
 		return errors.New(awaitsSeed + ", and this node, its leader, has no backup store: restart it with the settings of the others")
 	}
 	return errors.New(awaitsSeed)

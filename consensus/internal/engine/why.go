@@ -121,11 +121,11 @@ func (e *Engine) onlyProcessBelongs() bool {
 func (e *Engine) storeAdvice() string {
 	// A worker need not have the store of the voters.
 	g := e.founder.Genesis()
-	votersMayHaveOne := e.cfg.Seeded == "" && g != nil && g.Seeded
+	votersMayHaveOne := g != nil && g.Seeded && !g.FromClock
 	if e.backupStore.Load() == nil && !votersMayHaveOne {
 		return ""
 	}
-	return "; only if all directories are lost for good, stop every member, including workers, move the new directories aside, and start the nodes on the backup store"
+	return "; only if all directories are lost for good, stop every member, including workers, move the new directories aside, start the nodes on the backup store, and run 'clatter backup allow-restore'"
 }
 
 // silenceAdvice says what to check before nodes that do not answer are taken for stopped.

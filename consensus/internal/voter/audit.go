@@ -23,7 +23,7 @@ type commandID struct {
 
 func (v *Voter) audit(p protocol.Proposal, result *command.Result) {
 	var c command.Cmd
-	if c.Decode(p.Cmd) != nil || result.Code == command.NoSession {
+	if _, seeds := p.Sink.(*seeder); seeds || c.Decode(p.Cmd) != nil || result.Code == command.NoSession {
 		return
 	}
 	a, id := &v.auditor, commandID{c.Session, c.Seq}

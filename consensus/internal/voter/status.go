@@ -98,6 +98,7 @@ type publishedState struct {
 	rev           command.Rev
 	base, clock   uint64
 	size, limit   int64 // the usage and the value of memory_bytes
+	limitDerived  bool
 }
 
 // publishState is called by whoever has just changed the machine.
@@ -108,6 +109,7 @@ func (v *Voter) publishState() {
 	v.state.applied, v.state.hash, v.state.rev, v.state.base = applied, hash, v.machine.Rev(), v.machine.Base()
 	v.state.clock = v.machine.Clock()
 	v.state.size, v.state.limit = v.machine.Size(), int64(v.machine.MemoryLimit())
+	v.state.limitDerived = v.machine.MemoryDerived()
 	v.unseeded.Store(v.genesis.Seeded && v.machine.Incarnation == 0)
 }
 

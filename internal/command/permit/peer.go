@@ -81,6 +81,7 @@ var peers = [...]struct {
 
 	{"seats/order", Cluster, Admin, Vote, Nothing},
 	{"seats/confirm-loss", Cluster, Admin, Vote, Nothing},
+	{"backups/allow-restore", Cluster, Admin, Vote, Nothing},
 	{"version/finalize", Cluster, Admin, Vote, Nothing},
 	{"node/status", Cluster, Monitor, "", Nothing},
 

@@ -60,10 +60,11 @@ func TestACompleteListKeepsThePromises(t *testing.T) {
 
 func TestAStoreKeepsThePromises(t *testing.T) {
 	explore(t, map[string]setup{
-		"a long lease":    {nodes: 3, running: 3, expect: 3, store: true, session: true},
-		"a reset":         {nodes: 3, running: 3, expect: 3, store: true, reset: true},
-		"blue and green":  {nodes: 2, running: 1, expect: 1, join: 0b10, store: true, session: true},
-		"unlisted voters": {nodes: 3, running: 1, expect: 1, join: 0b110, store: true},
+		"a long lease":      {nodes: 3, running: 3, expect: 3, store: true, session: true},
+		"a reset":           {nodes: 3, running: 3, expect: 3, store: true, reset: true},
+		"blue and green":    {nodes: 2, running: 1, expect: 1, join: 0b10, store: true, session: true},
+		"unlisted voters":   {nodes: 3, running: 1, expect: 1, join: 0b110, store: true},
+		"a silent minority": {nodes: 3, running: 1, expect: 2, join: 0b111, store: true, longTTL: true},
 	})
 }
 

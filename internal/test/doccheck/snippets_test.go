@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -121,12 +122,17 @@ func checkOutput(t *testing.T, binary string, p program) {
 	running := start(t, binary, p, t.TempDir())
 	if !p.interrupt {
 		require.NoError(t, running.Wait())
-		require.Equal(t, p.output, running.Stdout.String(), "%s: the program's output", p.page)
+		require.Equal(t, anyClock(p.output), anyClock(running.Stdout.String()), "%s: the program's output", p.page)
 		return
 	}
 	lines := strings.Count(p.output, "\n")
 	await(t, "the program's output", func() bool { return strings.Count(running.Stdout.String(), "\n") >= lines })
 	require.NoError(t, running.Stop(os.Interrupt))
 	got := strings.SplitAfter(running.Stdout.String(), "\n")[:lines]
-	require.Equal(t, p.output, strings.Join(got, ""), "%s: the start of the program's output", p.page)
+	require.Equal(t, anyClock(p.output), anyClock(strings.Join(got, "")), "%s: the start of the program's output", p.page)
+}
+
+// anyClock hides the tokens and IDs in an output, which a new cluster starts from the clock.
+func anyClock(output string) string {
+	return regexp.MustCompile(`\d{17,}`).ReplaceAllString(output, "TOKEN")
 }

@@ -25,7 +25,6 @@ spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}
 """
 WITH_STORE = (
     (r"( +- )\{name: CLATTER_DIR.*\n", r'\g<0>\1{name: CLATTER_BACKUP_DIR, value: "/backups"}\n'),
-    (r"( +- )\{name: CLATTER_DIR.*\n", r'\g<0>\1{name: CLATTER_BACKUP_RESTORE_MANUALLY, value: "true"}\n'),
     (r"( +- )\{name: data, mountPath.*\n", r"\g<0>\1{name: backups, mountPath: /backups}\n"),
     (r"( +- )\{name: secret, secret:.*\n", r"\g<0>\1{name: backups, persistentVolumeClaim: {claimName: backups}}\n"),
     (r"\Z", STORE_CLAIM),
@@ -371,16 +370,17 @@ def lose_two_volumes(t: Trial) -> None:
 
 @scenario(Promise.RECOVERS, "stateful")
 def lose_all_volumes(t: Trial) -> None:
-    """The pods wait because of RestoreManually, until the user starts them from the backup store."""
+    """The pods wait until the user allows them to restore the backup store."""
     t.apply(*WITH_STORE)
     t.allow_one_setback()
     lose_volumes(t, 0, 1, 2, marker="the new cluster serves no calls")
 
-    for value in ("false", "true"):
-        old = t.uids()
-        t.edit((r'(RESTORE_MANUALLY, value: )"\w+"', rf'\1"{value}"'))
-        t.shell(*manual.commands("Starting from the store", t.example))
-        t.settle(without=old)
+    old = t.uids()
+    start, allow = manual.commands("Starting from the store", t.example)
+    t.shell(start)
+    t.wait("the pods to ask for the command", lambda: "allow-restore" in t.clatter("doctor")[1])
+    t.tunneled(allow)
+    t.settle(without=old)
     require_no_problems(t)
 
 

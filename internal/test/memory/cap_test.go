@@ -39,7 +39,7 @@ func TestVotersUnderAMemoryCap(t *testing.T) {
 		{"small_tasks", true, 10, 100, 0},
 		{"large_tasks", true, 100_000, 1, 0},
 	}
-	voters, callers, memoryBytes := 3, 12, sizesOf(t, statefulSet).memoryBytes
+	voters, callers, memoryBytes := 3, 12, 150
 	if testing.Short() {
 		loads, voters, callers, memoryBytes = loads[:1], 1, 4, 64
 	}

@@ -27,7 +27,7 @@ func TestTheManualLeadsOutOfACrashLoop(t *testing.T) {
 	cli, err := proc.Build(t.TempDir(), "node/cmd/clatter")
 	require.NoError(t, err)
 	example := sizesOf(t, statefulSet)
-	c := startCluster(t, sizes{container: example.container}, true)
+	c := startCluster(t, sizes{container: example.container}, true) // as if the limit were set too high
 	for range 50 {
 		require.NoError(t, submitTo(purgedQueue)(c.ctx, c, randomBatch(size)))
 	}
@@ -42,7 +42,7 @@ func TestTheManualLeadsOutOfACrashLoop(t *testing.T) {
 	c.watchdogs.Wait()
 	c.expectKills.Store(false)
 	c.sizes.container *= 2
-	c.sizes.goMemLimit = c.sizes.container * 70 / 100
+	c.sizes.visible = true
 	c.start()
 	c.logPeaks("restarted with more memory")
 
@@ -62,7 +62,7 @@ func TestTheManualLeadsOutOfACrashLoop(t *testing.T) {
 
 		// 6.
 		for _, p := range c.pods {
-			c.await("a small snapshot", func() bool { return p.snapshotBytes() < int64(example.memoryBytes)<<20 })
+			c.await("a small snapshot", func() bool { return p.snapshotBytes() < 150<<20 })
 		}
 
 		// 7.

@@ -74,7 +74,7 @@ func testDrain(t *testing.T, firstStage string, produce func(*cluster) []identit
 		require.NoError(t, os.RemoveAll(leader.dir))
 		leader.start()
 		c.awaitHealthy()
-		c.awaitVerified(c.sizes.memoryBytes << 20 * 2 / 3)
+		c.awaitVerified(c.sizes.container << 20 / 3)
 		c.logPeaks("replaced the leader")
 
 		require.NoError(t, os.WriteFile(filepath.Join(c.folder, workFile), nil, 0o600))

@@ -3,6 +3,8 @@
 package memory
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -98,4 +100,24 @@ func (c *cluster) awaitVerified(size int) {
 		file, err := os.Stat(filepath.Join(c.store, s.Verified))
 		return s.Verified != "" && err == nil && file.Size() >= int64(size)
 	})
+}
+
+// Every replica holds the old state and the backup at once.
+func TestAFullStateIsRestoredIntoAFullCluster(t *testing.T) {
+	for manifest, durable := range map[string]bool{statefulSet: true, deployment: false} {
+		for _, size := range []int{100, 4000} {
+			t.Run(fmt.Sprint(filepath.Base(manifest), "-", size), func(t *testing.T) {
+				c := startCluster(t, sizesOf(t, manifest), durable)
+				accepted, err := tasks.fill(c.ctx, c, size)
+				require.ErrorIs(t, err, tasks.refusal)
+
+				var backup bytes.Buffer
+				require.NoError(t, c.client.Admin().Snapshot(c.ctx, &backup))
+				require.NoError(t, c.client.Admin().Restore(c.ctx, &backup))
+				c.logPeaks("restored")
+				tasks.requireDrained(c, accepted)
+				c.logPeaks("drained")
+			})
+		}
+	}
 }

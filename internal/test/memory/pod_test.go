@@ -47,13 +47,13 @@ func (p *pod) start() {
 		fmt.Sprint("CLATTER_EXPECT=", len(c.pods)), "CLATTER_SECRET="+secret)
 	if c.store != "" {
 		// Backups are more frequent than by default, so that they coincide with the other work.
-		cmd.Env = append(cmd.Env, "CLATTER_BACKUP_DIR="+c.store, "CLATTER_BACKUP_INTERVAL=10s", "CLATTER_BACKUP_KEEP_LAST=2")
+		cmd.Env = append(cmd.Env, "CLATTER_BACKUP_DIR="+c.store, "CLATTER_BACKUP_INTERVAL=10s", "CLATTER_BACKUP_KEEP_LAST=2", "CLATTER_BACKUP_KEEP_HOURLY=-1", "CLATTER_BACKUP_KEEP_DAILY=-1")
 	}
 	cmd.Env = append(cmd.Env, c.env...)
 	if c.durable {
 		cmd.Env = append(cmd.Env, "CLATTER_DIR="+p.dir)
 	} else {
-		cmd.Env = append(cmd.Env, "CLATTER_JOIN_COMPLETE=true")
+		cmd.Env = append(cmd.Env, "CLATTER_IN_MEMORY=true", "CLATTER_JOIN_COMPLETE=true")
 	}
 
 	process, limit := proc.Start(c.t, cmd), int64(c.sizes.container)

@@ -17,9 +17,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -32,8 +34,9 @@ const (
 
 	workedQueue = "jobs"
 
-	exportVariable = "MEMORY_TEST_EXPORTS" // if it is set, the service also handles exportQueue
-	debugVariable  = "MEMORY_TEST_DEBUG"   // if it is set, the service logs at all levels
+	exportVariable    = "MEMORY_TEST_EXPORTS"   // if it is set, the service also handles exportQueue
+	containerVariable = "MEMORY_TEST_CONTAINER" // the MiB at which the watchdog kills the service
+	debugVariable     = "MEMORY_TEST_DEBUG"     // if it is set, the service logs at all levels
 )
 
 // identity is the SHA-256 of a random payload, so it also shows that the payload is intact.
@@ -48,9 +51,13 @@ func TestMain(m *testing.M) {
 	if os.Getenv(debugVariable) != "" {
 		slog.SetLogLoggerLevel(slog.LevelDebug)
 	}
+	ctx := context.Background()
+	if mib, err := strconv.ParseInt(os.Getenv(containerVariable), 10, 64); err == nil {
+		ctx = seam.With(ctx, seam.Env{Memory: func() (int64, int64) { return mib << 20, 0 }})
+	}
 	cfg, err := node.ConfigFromEnv()
 	if err == nil {
-		err = node.Run(context.Background(), cfg, serve, work, export, stages)
+		err = node.Run(ctx, cfg, serve, work, export, stages)
 	}
 	if err != nil {
 		log.Fatal(err)

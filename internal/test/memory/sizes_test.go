@@ -20,7 +20,11 @@ const (
 )
 
 // sizes are in MiB. A size of 0 sets no limit.
-type sizes struct{ container, goMemLimit, memoryBytes int }
+type sizes struct {
+	container, goMemLimit, memoryBytes int
+
+	visible bool // the pod is told the size of its container, as a cgroup would do
+}
 
 // sizesFor returns the smallest sizes that the sizing rule allows a node with a directory.
 func sizesFor(memoryBytes int) sizes {
@@ -29,6 +33,9 @@ func sizesFor(memoryBytes int) sizes {
 }
 
 func (s sizes) env() (env []string) {
+	if s.visible {
+		env = append(env, fmt.Sprint(containerVariable, "=", s.container))
+	}
 	if s.goMemLimit > 0 {
 		env = append(env, fmt.Sprintf("GOMEMLIMIT=%dMiB", s.goMemLimit))
 	}
@@ -58,7 +65,8 @@ func sizesOf(t *testing.T, manifest string) sizes {
 		}
 		return n
 	}
-	s := sizes{goMemLimit: find("GOMEMLIMIT", "[MG]iB"), memoryBytes: find("CLATTER_MEMORY_BYTES", "[MG]iB")}
+	require.NotRegexp(t, "GOMEMLIMIT|CLATTER_MEMORY_BYTES", text, "%s needs no setting for memory", manifest)
+	s := sizes{visible: true}
 	if strings.Contains(text, "apiVersion:") {
 		s.container = find(`limits: \{memory`, "[MG]i")
 	} else {
@@ -67,13 +75,7 @@ func sizesOf(t *testing.T, manifest string) sizes {
 	return s
 }
 
-// The rule is that of "How to size a node" in docs/operate/memory.md.
-func TestTheExamplesFollowTheSizingRule(t *testing.T) {
-	for manifest, extraCopies := range map[string]int{statefulSet: 0, deployment: 2} {
-		s := sizesOf(t, manifest)
-		require.GreaterOrEqual(t, s.goMemLimit, sizesFor(s.memoryBytes).goMemLimit+extraCopies*s.memoryBytes, manifest)
-		require.GreaterOrEqual(t, s.container, s.goMemLimit*5/4+64, manifest)
-	}
+func TestTheExamplesHaveTheSizesThatAreTested(t *testing.T) {
 	for _, manifest := range []string{"examples/fleet/compose.yaml", "examples/fleet/fleet.service"} {
 		require.Equal(t, sizesOf(t, deployment), sizesOf(t, manifest), manifest)
 	}

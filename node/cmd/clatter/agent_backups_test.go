@@ -31,6 +31,7 @@ func TestAnAgentComesBackFromItsEncryptedBackups(t *testing.T) {
 	require.Equal(t, 1, info.Keys)
 
 	c = newCluster(t, 1, flags...)
+	c.ok(t, "backup", "allow-restore", "--yes")
 	require.Contains(t, c.ok(t, "kv", "get", "color"), "red")
 	c.ok(t, "kv", "put", "color", "blue")
 	c.ok(t, "backup", "restore", final, "--backup-key-file", key, "--yes")

@@ -54,7 +54,7 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 		"JOIN_COMPLETE": "true", "FOUND_ALONE": "Yes", "VOTERS": "5", "STANDBYS": "0", "NON_VOTER": "on", "REPLACE_AFTER": "1d", "FINALIZE_AFTER": "Manual",
 		"LEAVE_TIMEOUT": "40s", "MEMORY_BYTES": "150 Mi", "ZONE": "z", "LABEL": "a=b, c = d", "PACE": "WAN", "SECRET": " every byte ", "SECRET_FILE": "/secret",
 		"BACKUP_DIR": "/backups", "BACKUP_INTERVAL": "1d", "BACKUP_KEEP_LAST": "1", "BACKUP_KEEP_HOURLY": "2", "BACKUP_KEEP_DAILY": "3",
-		"BACKUP_KEY": "'key'", "BACKUP_KEY_FILE": "/key", "BACKUP_RESTORE_MANUALLY": "on", "BACKUP_ALLOW_OLDER": "yes", "BACKUP_ALLOW_OTHER_SECRET": "1", "TOKENS_FROM_CLOCK": "true",
+		"BACKUP_KEY": "'key'", "BACKUP_KEY_FILE": "/key", "BACKUP_RESTORE_MANUALLY": "on", "BACKUP_ALLOW_OLDER": "yes", "BACKUP_ALLOW_OTHER_SECRET": "1", "IN_MEMORY": "true",
 		"BACKUP_STRICT": "true", "LOG_LEVEL": "warning", "LOG_FORMAT": "JSON", "TCP": "always", "POLICY_FILE": "/policy.yaml", "SESSION_TTL": "20s", "CLIENT_ONLY": "true",
 	}
 	for name, value := range values {
@@ -72,7 +72,7 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 		Name: "n1", Cluster: "shop", Dir: "/data", Listen: ":1", Advertise: "a:1", Join: []string{"a:1, b:1"}, Expect: 10,
 		JoinComplete: true, FoundAlone: true, Voters: 5, Standbys: -1, NonVoter: true, ReplaceAfter: 24 * time.Hour, FinalizeAfter: node.FinalizeManually,
 		LeaveTimeout: 40 * time.Second, Zone: "z", Labels: map[string]string{"a": "b", "c": "d"}, Pace: node.WAN, Secret: " every byte ", SecretFile: "/secret",
-		MemoryBytes: 150 << 20, SessionTTL: 20 * time.Second, TokensFromClock: true, TCP: node.TCPAlways, Authorize: node.PolicyFile("/policy.yaml"), ClientOnly: true,
+		MemoryBytes: 150 << 20, SessionTTL: 20 * time.Second, InMemory: true, TCP: node.TCPAlways, Authorize: node.PolicyFile("/policy.yaml"), ClientOnly: true,
 		Backups: node.BackupConfig{
 			Store: backup.Dir("/backups"), Interval: 24 * time.Hour, Keep: backup.Retention{Last: 1, Hourly: 2, Daily: 3},
 			Key: "key", KeyFile: "/key", RestoreManually: true, AllowOlder: true, AllowOtherSecret: true, Strict: true,

@@ -71,7 +71,7 @@ A restore that fails changes nothing, unless the exit code is 6.`,
 		addTextSetting(reader.Flags(), &keys.Key, "backup-key")
 		addTextSetting(reader.Flags(), &keys.KeyFile, "backup-key-file")
 	}
-	cmd.AddCommand(save)
+	cmd.AddCommand(save, allowRestoreCommand(a))
 	return cmd
 }
 

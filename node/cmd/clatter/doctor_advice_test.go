@@ -23,16 +23,16 @@ func (p *platform) withStore(manually bool) node.Config {
 func TestEmptyDirectoriesWaitForTheOldOnesOrForAnOperator(t *testing.T) {
 	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
-		voters := p.ready(p.deploy(3, p.withStore(true))...)
+		voters := p.ready(p.deploy(3, p.withStore(false))...)
 		p.ok(voters[0], "kv", "put", "k", "first")
-		require.NotContains(p, p.ok(voters[0], "doctor"), "RestoreManually")
+		require.Contains(p, p.run("backup", "allow-restore", "--addr", voters[0].cfg.Listen).stderr, "already has a state")
 		disks := []*vfs.Mem{voters[0].disk, voters[1].disk, voters[2].disk}
 
 		p.start(emptied(p.stop(voters...)...)...)
 		join := voters[0].cfg.Join
 		all := slices.Concat(voters, p.deploy(1, node.Config{Join: join, NonVoter: true}), p.deploy(1, node.Config{Join: join, ClientOnly: true}))
 		time.Sleep(40 * time.Second)
-		const harmlessFirst = `bring the old (data )?directories back.*without Backups.RestoreManually`
+		const harmlessFirst = `bring the old (data )?directories back.*backup allow-restore`
 		for _, pod := range all {
 			require.Regexp(p, harmlessFirst, pod.Ready(p.within(time.Second)), pod.Name())
 			require.Regexp(p, harmlessFirst, pod.log.String(), pod.Name())
@@ -50,16 +50,12 @@ func TestEmptyDirectoriesWaitForTheOldOnesOrForAnOperator(t *testing.T) {
 
 		p.start(emptied(p.stop(voters...)...)...)
 		require.Regexp(p, harmlessFirst, voters[0].Ready(p.within(25*time.Second)))
-		for _, pod := range p.stop(voters...) {
-			pod.cfg.Backups.RestoreManually = false
-		}
-		p.ready(p.start(voters...)...)
+		p.ok(voters[1], "backup", "allow-restore")
 		require.Equal(p, "second", p.ok(voters[0], "kv", "get", "k"))
-		require.Contains(p, p.ok(voters[0], "doctor"), "Set Backups.RestoreManually")
 	})
 }
 
-func TestRestoreManuallyWithoutADirIsAdvisedAgainst(t *testing.T) {
+func TestRestoreManuallyHoldsAClusterWithoutDirectories(t *testing.T) {
 	testsize.Large(t)
 	onPlatform(t, func(p *platform) {
 		cfg := p.withStore(true)
@@ -69,10 +65,9 @@ func TestRestoreManuallyWithoutADirIsAdvisedAgainst(t *testing.T) {
 
 		p.start(p.stop(pods...)...)
 		require.Error(p, pods[0].Ready(p.within(20*time.Second)))
-		require.Regexp(p, "with Dir set to those.*remove Backups.RestoreManually", p.finding(pods[0], "restore").Action)
+		require.Regexp(p, "backup allow-restore", p.finding(pods[0], "restore").Action)
 
-		p.stop(pods...)[0].cfg.Backups.RestoreManually = false
-		p.ready(p.start(pods...)...)
+		p.ok(pods[0], "backup", "allow-restore")
 		require.Equal(p, "first", p.ok(pods[0], "kv", "get", "k"))
 	})
 }
@@ -83,7 +78,8 @@ func TestOldDirectoriesLearnThatTheStoreHasTheNewerState(t *testing.T) {
 		blue := p.ready(p.deploy(1, cfg)...)[0]
 		p.ok(blue, "kv", "put", "k", "blue")
 		p.stop(blue)
-		green := p.ready(p.deploy(1, cfg)...)[0]
+		green := p.deploy(1, cfg)[0]
+		p.ok(green, "backup", "allow-restore")
 		p.ok(green, "kv", "put", "k", "green")
 		p.stop(green)
 
@@ -94,8 +90,9 @@ func TestOldDirectoriesLearnThatTheStoreHasTheNewerState(t *testing.T) {
 			require.Contains(p, text, "store has the newer state")
 			require.NotContains(p, text, "away")
 		}
-		p.follow(f)
-		p.ready(p.start(emptied(p.stop(blue)...)...)...)
+		require.Regexp(p, "backup save.*allow-restore", f.Action)
+		p.start(emptied(p.stop(blue)...)...)
+		p.ok(blue, "backup", "allow-restore")
 		require.Equal(p, "green", p.ok(blue, "kv", "get", "k"))
 	})
 }
@@ -110,13 +107,14 @@ func TestAdviceLeadsToTheBackupWhenAWorkerOutlivesAllDisks(t *testing.T) {
 			p.start(pod)
 			time.Sleep(15 * time.Second)
 		}
-		const steps = `data director.*stop every member, including workers, move the new directories aside, and start the nodes on the backup store`
+		const steps = `data director.*stop every member, including workers, move the new directories aside, start the nodes on the backup store, and run .*allow-restore`
 		for _, pod := range p.pods {
 			require.Regexp(p, steps, pod.Ready(p.within(time.Second)))
 		}
 		require.Regexp(p, steps, p.finding(voters[0], "quorum").Action)
 
-		p.ready(p.start(emptied(p.stop(p.pods...)...)...)...)
+		p.start(emptied(p.stop(p.pods...)...)...)
+		p.ok(worker, "backup", "allow-restore")
 		require.Equal(p, "v", p.ok(worker, "kv", "get", "k"))
 	})
 }

@@ -40,7 +40,7 @@ func TestAdviceDrainsAStuckCluster(t *testing.T) {
 
 		f := c.awaitStuck()
 		require.Regexp(p, `is stuck.*Queue "crawl" holds 6\.\d MiB, and its attempts finish nothing`, f.Problem)
-		require.Regexp(p, `GOMEMLIMIT.*limits set.*last resort.*docs/runbooks/full-cluster.md`, f.Action)
+		require.Regexp(p, `MiB of memory.*limits set.*last resort.*docs/runbooks/full-cluster.md`, f.Action)
 
 		p.follow(f)
 		c.requireDrains(q, tasks)

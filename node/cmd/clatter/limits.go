@@ -59,7 +59,11 @@ func (a *app) listLimits(ctx context.Context, n *node.Node, _ []string) error {
 		case l.Hard:
 			effect.text = "refuses"
 		}
-		t.add(string(l.Name), limitAmount(l.Name, l.Used), limitAmount(l.Name, l.Max), effect)
+		limit := limitAmount(l.Name, l.Max)
+		if l.Derived {
+			limit += " (derived)"
+		}
+		t.add(string(l.Name), limitAmount(l.Name, l.Used), limit, effect)
 	}
 	return a.print(limits, t)
 }

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -89,14 +88,15 @@ func (e *examination) raiseStep(r *stuck.Report) string {
 	fits, neediest := true, sizing.Process{}
 	for _, v := range e.replicaViews() {
 		fits = fits && v.Memory.Capacity() >= want
-		neediest.NoDir = neediest.NoDir || v.Memory.NoDir
+		neediest.NoDir, neediest.GoLimit = neediest.NoDir || v.Memory.NoDir, max(neediest.GoLimit, v.Memory.GoLimit)
 	}
 
 	step := "To make room without a loss, stop the producers"
+	if _, limit := e.memoryUsage(); limit.Derived {
+		return step + ", and give " + neediest.Grant(want) + ". The limit follows."
+	}
 	if !fits {
-		need := neediest.Need(want)
-		step += fmt.Sprintf(", make sure that each voter and standby has %s of memory with GOMEMLIMIT=%s, plus what your program needs",
-			sizing.Format(need.Container), sizing.Format(need.GoLimit))
+		step += ", give " + neediest.Grant(want) + ", plus what your program needs"
 	}
 	return step + ", and then run '" + sizing.SetCommand(want) + "'."
 }

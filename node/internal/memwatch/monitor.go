@@ -2,11 +2,11 @@ package memwatch
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/internal/sizing"
 )
@@ -16,6 +16,9 @@ type Monitor struct {
 	Log    *slog.Logger
 	Limits func() (container, goLimit int64)
 	NoDir  bool
+
+	announced throttle.Log
+	closed    bool // guarded by softLimit.mu
 }
 
 // Status is the result of one comparison.
@@ -39,31 +42,34 @@ func (m *Monitor) Status(at localstate.Position) Status {
 	if at.Unseeded && !p.Exceeded(at.StateBytes) { // the backup that is arriving may bring a limit
 		return Status{Process: p}
 	}
-	return Status{p, p.Check(at.StateBytes, at.MemoryLimit)}
+	return Status{p, p.Check(at.StateBytes, limitAt(at))}
 }
 
-// BeforeLoad logs a large snapshot, because the process may not survive loading it.
+func limitAt(p localstate.Position) sizing.Limit {
+	return sizing.Limit{Bytes: p.MemoryLimit, Derived: p.MemoryDerived}
+}
+
+// BeforeLoad prepares for a large snapshot. It logs one that the process may not survive loading.
 func (m *Monitor) BeforeLoad(snapshotBytes int64) {
+	m.restrainGarbage(snapshotBytes)
 	switch p := m.Process(); {
 	case p.Exceeded(snapshotBytes):
-		need := p.Need(sizing.RoomFor(snapshotBytes))
 		m.Log.Warn(sizing.StateTooLarge.String(), "snapshot_bytes", snapshotBytes, "memory", p.String(),
-			"advice", fmt.Sprintf("Keep the directories, "+
-				"and give each voter and standby at least %s of memory with GOMEMLIMIT=%s. "+
-				"A state of small records needs several times as much.",
-				sizing.Format(need.Container), sizing.Format(need.GoLimit)))
+			"advice", "Keep the directories, and give "+p.Grant(sizing.RoomFor(snapshotBytes))+
+				". A state of small records needs several times as much.")
 	case p.Exceeded(8 * snapshotBytes): // small records take far more memory than disk space
 		m.Log.Info("loading a snapshot; if the process is killed now, keep its directory and give it more memory",
 			"snapshot_bytes", snapshotBytes, "memory", p.String())
 	}
 }
 
-// Run logs problems until ctx ends.
+// Run keeps Go's soft memory limit in step with the state, and logs problems, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, position func() localstate.Position) {
 	var last warning
 	for {
 		at := position()
-		w := warning{m.Status(at), at.StateBytes, at.MemoryLimit, time.Now()}
+		m.restrainGarbage(at.StateBytes)
+		w := warning{m.Status(at), at.StateBytes, limitAt(at), time.Now()}
 		if w.dueAfter(last) {
 			last = w
 			m.log(ctx, w)
@@ -79,14 +85,15 @@ func (m *Monitor) log(ctx context.Context, w warning) {
 	if w.Problem == sizing.NothingKnown {
 		level = slog.LevelInfo
 	}
-	m.Log.Log(ctx, level, w.Problem.String(), "state_bytes", w.state, "memory_bytes", formatLimit(w.limit),
+	m.Log.Log(ctx, level, w.Problem.String(), "state_bytes", w.state, "memory_bytes", formatLimit(w.limit.Bytes),
 		"memory", w.Process.String(), "advice", w.Process.Advice(w.state, w.limit))
 }
 
 type warning struct {
 	Status
-	state, limit int64
-	at           time.Time
+	state int64
+	limit sizing.Limit
+	at    time.Time
 }
 
 // dueAfter reports whether w is worth a line after last. A state that hovers at a threshold is not.
@@ -94,7 +101,7 @@ func (w warning) dueAfter(last warning) bool {
 	switch {
 	case w.Problem == sizing.None:
 		return false
-	case w.Problem > last.Problem || w.limit != last.limit:
+	case w.Problem > last.Problem || (w.limit != last.limit && !w.limit.Derived):
 		return true
 	case w.Problem >= sizing.Unlimited && w.state >= last.state+last.state/4:
 		return true

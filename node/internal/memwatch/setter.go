@@ -1,6 +1,6 @@
-// Package memwatch applies node.Config.MemoryBytes to the cluster, and warns when the state may
-// outgrow the memory of this process. It polls what the replica has published, so it never delays
-// the state machine.
+// Package memwatch gives the cluster its memory limit, configured or derived, keeps Go's garbage within the
+// container, and warns when the state may outgrow the memory of this process. It polls what the replica has
+// published, so it never delays the state machine.
 package memwatch
 
 import (
@@ -22,7 +22,7 @@ const (
 	remindEvery = time.Hour
 )
 
-// Setter gives a cluster that has no memory limit the configured one.
+// Setter gives a cluster that has no chosen memory limit the configured one.
 type Setter struct {
 	Want     int64
 	Log      *slog.Logger
@@ -36,7 +36,7 @@ type Setter struct {
 	settled  uint64
 	seen     int64 // the limit that was last compared
 	local    int64 // the replica's limit at the last step
-	warnedAt time.Time
+	failures failureLog
 }
 
 // Run returns when ctx ends.
@@ -61,7 +61,7 @@ func (s *Setter) step(ctx context.Context) time.Duration {
 	}
 	had, err := s.SetIfUnset(ctx, s.Want)
 	if err != nil {
-		return s.failed(err)
+		return s.failures.note(s.Log, err, s.Want)
 	}
 	s.settled, s.seen, s.local = p.Cluster, s.Want, p.MemoryLimit
 	switch {
@@ -97,8 +97,11 @@ func (s *Setter) compare(limit, state int64) {
 	log.Warn(differs+"run the command, or change the configuration", "command", sizing.SetCommand(s.Want))
 }
 
-// failed logs an error that needs an operator, and returns the time until the next attempt.
-func (s *Setter) failed(err error) time.Duration {
+// failureLog limits the warnings of a node that cannot set the limit.
+type failureLog struct{ warnedAt time.Time }
+
+// note logs an error that needs an operator, and returns the time until the next attempt.
+func (s *failureLog) note(log *slog.Logger, err error, want int64) time.Duration {
 	for _, passing := range []error{consensus.ErrNoQuorum, consensus.ErrUnknown, consensus.ErrClosed, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(err, passing) {
 			return retryAfter
@@ -106,7 +109,7 @@ func (s *Setter) failed(err error) time.Duration {
 	}
 	if s.warnedAt.IsZero() || time.Since(s.warnedAt) >= remindEvery {
 		s.warnedAt = time.Now()
-		s.Log.Warn("this node cannot set memory_bytes yet, and keeps trying", "err", err, "command", sizing.SetCommand(s.Want))
+		log.Warn("this node cannot set memory_bytes yet, and keeps trying", "err", err, "command", sizing.SetCommand(want))
 	}
 	if errors.Is(err, consensus.ErrDenied) {
 		return retryDenied

@@ -10,10 +10,9 @@ func (p Problem) String() string {
 	return [...]string{
 		None:          "the memory is sufficient",
 		NothingKnown:  "memory_bytes is not set and the available memory is unknown, so the state can outgrow it without a warning",
-		NoGoLimit:     "GOMEMLIMIT is not set, so garbage can take this process far beyond the limit memory_bytes",
-		LooseGoLimit:  "GOMEMLIMIT is not set or too high, so garbage can take the process beyond its container's limit",
+		LooseGoLimit:  "GOMEMLIMIT is too high, so garbage can take the process beyond its container's limit",
 		LimitTooHigh:  "memory_bytes is too high for the available memory, which can run out before any call is refused",
-		Unlimited:     "memory_bytes is not set, so the state can outgrow the memory of all voters at once",
+		Unlimited:     "memory_bytes is not set and was not derived, so the state can outgrow the memory of all voters at once",
 		StateTooLarge: "the state is too large for the available memory, so the process may be killed, also after a restart",
 	}[p]
 }
@@ -22,7 +21,7 @@ func (p Problem) String() string {
 func (p Process) String() string {
 	parts := []string{"no known container limit", "no GOMEMLIMIT"}
 	if p.Container != 0 {
-		parts[0] = "container " + Format(p.Container)
+		parts[0] = "container or machine " + Format(p.Container)
 	}
 	if p.GoLimit != 0 {
 		parts[1] = "GOMEMLIMIT=" + Format(p.GoLimit)
@@ -33,20 +32,32 @@ func (p Process) String() string {
 	return strings.Join(parts, ", ")
 }
 
+// Grant names the memory that each replica needs for a limit. GOMEMLIMIT matters only to a process that sets it.
+func (p Process) Grant(limit int64) string {
+	need := p.Need(limit)
+	text := fmt.Sprintf("each voter and standby at least %s of memory", Format(need.Container))
+	if p.GoLimit != 0 {
+		text += " with GOMEMLIMIT=" + Format(need.GoLimit)
+	}
+	return text
+}
+
 // Advice names the values that solve the problem that Check finds, in whole sentences.
-func (p Process) Advice(state, limit int64) string {
+func (p Process) Advice(state int64, inForce Limit) string {
 	const ownNeeds = " These values leave out what your own program needs."
-	problem, fit := p.Check(state, limit), p.Fit()
-	if problem == NoGoLimit || problem == LooseGoLimit {
-		return fmt.Sprintf("Set GOMEMLIMIT=%s.", Format(max(fit.GoLimit, p.Need(limit).GoLimit))) + ownNeeds
+	limit, fit := inForce.Bytes, p.Fit()
+	switch {
+	case inForce.Derived:
+		return "Give " + p.Grant(max(limit, state)) + "." + ownNeeds
+	case p.Check(state, inForce) == LooseGoLimit:
+		return fmt.Sprintf("Remove GOMEMLIMIT, or set GOMEMLIMIT=%s.", Format(max(fit.GoLimit, p.Need(limit).GoLimit))) + ownNeeds
 	}
 
 	want := limit
 	if limit == 0 || state > limit {
 		want = RoomFor(state)
 	}
-	need := p.Need(want)
-	grow := fmt.Sprintf("each voter and standby at least %s of memory with GOMEMLIMIT=%s", Format(need.Container), Format(need.GoLimit))
+	grow := p.Grant(want)
 	if want != limit {
 		grow += fmt.Sprintf(", and run '%s'", SetCommand(want))
 	}
@@ -54,7 +65,10 @@ func (p Process) Advice(state, limit int64) string {
 		return "Give " + grow + "." + ownNeeds
 	}
 
-	set := fmt.Sprintf("'%s', and use GOMEMLIMIT=%s.", SetCommand(fit.MemoryBytes), Format(fit.GoLimit))
+	set := fmt.Sprintf("'%s'.", SetCommand(fit.MemoryBytes))
+	if p.GoLimit > fit.GoLimit {
+		set = fmt.Sprintf("'%s', and use GOMEMLIMIT=%s.", SetCommand(fit.MemoryBytes), Format(fit.GoLimit))
+	}
 	if Fills(state, fit.MemoryBytes) {
 		return "Give " + grow + ". If you cannot add memory, let any backlog drain, " +
 			"because a limit that the data already exceeds also refuses the writes of task handlers. Then run " +

@@ -37,3 +37,6 @@ func Fills(state, limit int64) bool { return state > limit/100*72 }
 
 // RoomFor returns a limit under which a state can still grow by almost half.
 func RoomFor(state int64) int64 { return max(Minimum, roundUp(2*state)) }
+
+// JustAbove returns about the lowest limit that a state does not fill.
+func JustAbove(state int64) int64 { return roundUp(state / 70 * 100) }

@@ -27,6 +27,10 @@ type Genesis struct {
 	// Seeded says that the cluster serves nothing until its leader has restored a first state. Earlier
 	// releases drop the field, so it is not part of the hash.
 	Seeded bool `msgpack:"s,omitempty"`
+
+	// FromClock says that this first state is empty, and only takes its numbers from the clock. Otherwise it is in a
+	// backup store, and a leader without that must not start empty. It is not part of the hash either.
+	FromClock bool `msgpack:"k,omitempty"`
 }
 
 // Hash names the cluster: SHA-256 over the canonical form. Every connection, log

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/forming"
 )
 
 // Ballot orders proposals. The id keeps those of two proposers in one round apart: with
@@ -171,7 +173,7 @@ func (p *Round) choose(ids []Identity) *Genesis {
 	}
 	return &Genesis{
 		Cluster: p.rules.Cluster, Nonce: p.nonce, Founder: p.rules.Self.ID,
-		Voters: seat(ids, p.rules.Seats()), Seeded: p.rules.Seeded != "",
+		Voters: seat(ids, p.rules.Seats()), Seeded: p.rules.Seeded != "", FromClock: p.rules.Seeded == forming.SeededByClock,
 	}
 }
 

@@ -49,7 +49,7 @@ func (n *node) rules() *founding.Rules {
 	if s := n.w.seats; s != nil {
 		voters = s.set.Voters
 	}
-	return &founding.Rules{Cluster: "sim", Expect: size, Voters: voters, Self: n.w.identity(n.at)}
+	return &founding.Rules{Cluster: "sim", SeedsListed: true, Expect: size, Voters: voters, Self: n.w.identity(n.at)}
 }
 
 // found proposes now and then until the genesis is known here. Several do at once,

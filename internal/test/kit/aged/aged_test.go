@@ -82,6 +82,8 @@ var otherSizes = map[byte]size{
 	10:  {bytes: restoreBlock + largestBuffer/2}, // a backup that is arriving has blocks and no records
 	11:  {},                                      // there are at most 64 Raft members and 4096 IDs of former ones, which is about 60 KiB
 	13:  {},                                      // the clock is one record
+	168: {},                                      // whether the memory limit is derived
+	169: {},                                      // the origin of the history is one number
 	150: {},                                      // the floor is one number
 
 	// A turn takes two or three bytes, so the largest buffer would need 100,000 more tasks. The section is

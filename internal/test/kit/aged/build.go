@@ -42,7 +42,7 @@ func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 		b.keys, b.counters, b.onceKeys, b.limiters,
 		b.queues, b.tasks, b.lostTasks, b.suspectTasks, b.deadLetters, b.fairTasks, b.groups, b.openSweeps, b.supersededTask, b.schedules,
 		b.taskHistory, b.openSweepByText,
-		b.sessions, b.arrival,
+		b.sessions, b.derivedMemory, b.arrival,
 		b.correctedTasks, b.wrongClock,
 		b.backlog, // last, because further entries would work it off
 	} {

@@ -250,3 +250,9 @@ func (b *builder) omittedError() {
 	}
 	b.do(b.app, command.OpBounds, &command.Bounds{Memory: defaultMemory})
 }
+
+func (b *builder) derivedMemory() {
+	if b.version >= version.DerivedMemory {
+		b.do(b.app, command.OpDeriveMemory, &command.DeriveMemory{Bytes: 1 << 39})
+	}
+}

@@ -87,17 +87,17 @@ var formingBugs = []bug{
 	},
 	{
 		name: "a bootstrap goes on without half of the list",
-		file: forming + "list.go", find: "l.size == 0 || l.advertised > l.size/2", with: "$0 || BUG && l.advertised >= l.size/2",
+		file: forming + "list.go", find: "!b.Partial && l.advertised > l.size/2", with: "!b.Partial && (l.advertised > l.size/2 || BUG && l.advertised >= l.size/2)",
 		test: withStore,
 	},
 	{
-		name: "a crowd goes on without a silent address",
-		file: forming + "list.go", find: "case b.Crowded:", with: "case b.Crowded && !BUG:",
+		name: "a bootstrap goes on without a silent minority",
+		file: forming + "list.go", find: `case silent != "":`, with: `case silent != "" && !BUG:`,
 		test: withoutStore,
 	},
 	{
 		name: "a bootstrap goes on without part of a complete list",
-		file: forming + "list.go", find: "case complete:", with: "case complete && !BUG:",
+		file: forming + "list.go", find: "case len(few) > 0:", with: "case len(few) > 0 && !BUG:",
 		test: completeList,
 	},
 
@@ -105,7 +105,7 @@ var formingBugs = []bug{
 	{
 		name: "a bootstrap does not wait a lease for a silent address",
 		file: forming + "decide.go", find: "max(lease, b.CallWindow)", with: "map[bool]time.Duration{false: $0, true: b.CallWindow}[BUG]",
-		test: withoutStore,
+		test: withStore,
 	},
 	{
 		name: "a bootstrap does not wait for calls",

@@ -30,7 +30,7 @@ case_cgroup_v1() {
 	sees_memory 512
 }
 
-# warning:max|high checks that a node without any setting warns before memory.max kills it, or memory.high stalls it.
+# warning:max|high checks that a node that is too small for the lowest limit warns before memory.max kills it, or memory.high stalls it.
 case_warning() {
 	single_node
 	plain_disks ext4
@@ -45,4 +45,51 @@ case_warning() {
 		[ "$(ask a 'submit/backlog?count=16&bytes=262144' 25)" = ok ] || break
 	done
 	expect yes logged a 'WARN.*memory'
+}
+
+memory_limit() {
+	echo $(($(ask a metric/limit_max) >> 20))
+}
+
+oom_kills() {
+	awk '$1 == "oom_kill" {print $2}' $GROUP/memory.events
+}
+
+# backlog:disks|memory checks that three unequal voters without any setting refuse a backlog before the smallest is
+# killed. At that limit they verify a backup and restore one. The limit then follows a resize.
+case_backlog() {
+	local small=224 large=256 limit=103 raised=124 answer node
+	[ $1 = disks ] || NO_DIR=1 small=320 large=384 limit=83 raised=103
+	plain_disks ext4
+	use_store 30s
+	use_cgroups
+	echo ${small}M >$GROUP/a/memory.max
+	for node in b c; do
+		echo ${large}M >$GROUP/$node/memory.max
+	done
+	start a b c
+	healthy
+	expect 1048576 memory_limit
+
+	while answer=$(ask b 'submit/backlog?count=8&bytes=262144&ms=60000') && [ "$answer" = ok ]; do :; done
+	expect '*memory_bytes*' echo "$answer"
+	expect $limit memory_limit
+
+	export CLATTER_ADDR=127.0.0.1:23002
+	clatter backup save /s/full.backup --timeout 10m 2>/log/cli
+	clatter backup restore /s/full.backup --yes --timeout 10m 2>/log/cli
+	healthy
+	crash $(ask a leader) # the next one verifies its first backup
+	for node in a b c; do
+		running $node || start $node
+	done
+	within 300 yes differs "$(newest_backup)" newest_backup
+	healthy
+	for node in a b c; do
+		say "$node: $(grep VmHWM /proc/$(cat /run/$node.pid)/status)"
+	done
+	expect 0 oom_kills
+
+	echo 512M >$GROUP/a/memory.max
+	within 90 $raised memory_limit
 }

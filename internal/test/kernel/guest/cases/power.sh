@@ -5,7 +5,7 @@
 case_power() {
 	plain_disks $1
 	use_store 2s
-	export SHORT_LOG=1 CLATTER_BACKUP_RESTORE_MANUALLY=true
+	export SHORT_LOG=1
 	ACKS=/dev/console
 	start a b c
 	[ $boot != 1 ] || cut_power_at '/?/data/consensus/*/*.snap'

@@ -1,0 +1,62 @@
+package memwatch
+
+import (
+	"log/slog"
+	"math"
+	"runtime/debug"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTheSoftLimitLeavesTheHostRoom(t *testing.T) {
+	for name, c := range map[string]struct{ state, live, want int64 }{
+		"a full state":               {240, 250, 360},
+		"a second copy":              {240, 480, 540},
+		"a host of medium size":      {160, 344, 387},
+		"a host near the limit":      {80, 400, 0},
+		"a host far above the limit": {240, 2000, 0},
+		"no large state":             {0, 10, 0},
+	} {
+		require.Equal(t, c.want*mib, softLimitFor(360*mib, c.state*mib, heap{live: c.live * mib}), name)
+	}
+}
+
+func TestTheSoftLimitLastsOnlyWhileAStateIsLarge(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	limit := func() int64 { return debug.SetMemoryLimit(-1) }
+	monitor := func() *Monitor {
+		return &Monitor{Log: slog.New(slog.DiscardHandler), Limits: func() (int64, int64) { return 1024 * mib, softLimit.ofHost() }}
+	}
+	a, b := monitor(), monitor()
+
+	a.restrainGarbage(150 * mib)
+	require.EqualValues(t, math.MaxInt64, limit())
+	a.restrainGarbage(160 * mib)
+	require.EqualValues(t, 768*mib, limit())
+	require.Zero(t, a.Process().GoLimit, "the node's own limit is taken for the host's")
+	a.restrainGarbage(10 * mib)
+	require.EqualValues(t, math.MaxInt64, limit())
+
+	a.restrainGarbage(200 * mib)
+	b.restrainGarbage(200 * mib)
+	a.Close()
+	require.EqualValues(t, 768*mib, limit())
+	b.Close()
+	b.restrainGarbage(200 * mib)
+	require.EqualValues(t, math.MaxInt64, limit())
+
+	c := monitor()
+	c.restrainGarbage(200 * mib)
+	debug.SetMemoryLimit(900 * mib)
+	c.restrainGarbage(200 * mib)
+	c.Close()
+	require.EqualValues(t, 900*mib, limit(), "the host's limit wins")
+}
+
+func TestTheMachineCountsOutsideAContainer(t *testing.T) {
+	root := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal:        2097152 kB\nMemFree:            1024 kB\n")}}
+	require.EqualValues(t, 2048*mib, memoryOf(root))
+	require.Zero(t, memoryOf(fstest.MapFS{}))
+}
