@@ -26,7 +26,7 @@ func TestAWarningIsRepeatedOnlyAfterGrowthOrAnHour(t *testing.T) {
 		var log logtest.Buffer
 		var state atomic.Int64
 		go exampleMonitor(&log).Run(t.Context(), func() localstate.Position { return localstate.Position{Cluster: 1, StateBytes: state.Load()} })
-		for _, step := range []struct{ mib, lines int64 }{{200, 0}, {215, 1}, {200, 1}, {240, 1}, {280, 2}, {300, 3}, {280, 3}, {300, 3}} {
+		for _, step := range []struct{ mib, lines int64 }{{170, 0}, {185, 1}, {170, 1}, {210, 1}, {240, 2}, {260, 3}, {240, 3}, {260, 3}} {
 			state.Store(step.mib << 20)
 			time.Sleep(time.Second)
 			require.EqualValues(t, step.lines, log.Count("WARN"), "%+v", step)

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+
+	"github.com/clatter-go/clatter/node/internal/sizing"
 )
 
 // softLimit is shared by all nodes, because Go's soft memory limit is a setting of the process.
@@ -29,9 +31,9 @@ func (s *sharedLimit) ofHost() int64 {
 	return 0
 }
 
-// update records the size of m's state, which is 0 if it is small. fits is the limit that suits the container. It
-// returns the limit if it has set one where there was none.
-func (s *sharedLimit) update(m *Monitor, state, fits int64) (began int64) {
+// update records the size of m's state, which is 0 if it is small. It returns the limit if it has set one where there
+// was none.
+func (s *sharedLimit) update(m *Monitor, state int64, p sizing.Process) (began int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if state != 0 && !m.closed {
@@ -49,7 +51,7 @@ func (s *sharedLimit) update(m *Monitor, state, fits int64) (began int64) {
 	for _, n := range s.states {
 		states += n
 	}
-	if s.set = softLimitFor(fits, states, readHeap()); s.set == 0 {
+	if s.set = softLimitFor(p, states, readHeap()); s.set == 0 {
 		debug.SetMemoryLimit(math.MaxInt64)
 	} else if debug.SetMemoryLimit(s.set) == math.MaxInt64 {
 		return s.set
@@ -76,18 +78,22 @@ func readHeap() heap {
 	return heap{live: at(0), overhead: at(1) - at(2) - at(3) - at(4)}
 }
 
-// ownBase is what a node takes beside its state.
-const ownBase = 64 << 20
+const (
+	ownBase      = 96 << 20 // the heap that a node takes beside its state
+	programBytes = 32 << 20 // what a process takes beyond the memory that Go manages
+)
 
 // softLimitFor returns the soft limit for replicas with so many bytes of state, or 0 for none.
 //
 // A live heap near the limit has Go collect all the time. So there is no limit if the host by itself comes near it,
-// and otherwise it stays an eighth above the live heap. A second copy of the state is not taken for the host's.
-func softLimitFor(fits, states int64, h heap) int64 {
+// and otherwise it stays an eighth above the live heap, as far as the container allows. A second copy of the state is
+// not taken for the host's.
+func softLimitFor(p sizing.Process, states int64, h heap) int64 {
+	fits := p.SoftLimit()
 	if others := h.live - states; states == 0 || others > max(fits/4*3, states+ownBase) {
 		return 0
 	}
-	return max(fits, h.live+h.live/8+h.overhead)
+	return max(fits, min(h.live+h.live/8+h.overhead, p.Container-programBytes))
 }
 
 // restrainGarbage applies the soft limit for a state of this size. Below a quarter of the derived limit, even two
@@ -97,7 +103,7 @@ func (m *Monitor) restrainGarbage(state int64) {
 	if p.SoftLimit() == 0 || p.GoLimit != 0 || state < p.Derived()/4 {
 		state = 0
 	}
-	if limit := softLimit.update(m, state, p.SoftLimit()); limit != 0 && m.announced.Allow("", remindEvery) {
+	if limit := softLimit.update(m, state, p); limit != 0 && m.announced.Allow("", remindEvery) {
 		m.Log.Info("the state is large, so the node has set Go's soft memory limit; set GOMEMLIMIT to choose another",
 			"soft_limit_bytes", limit, "memory", p.String())
 	}
@@ -108,5 +114,5 @@ func (m *Monitor) Close() {
 	softLimit.mu.Lock()
 	m.closed = true
 	softLimit.mu.Unlock()
-	softLimit.update(m, 0, 0)
+	softLimit.update(m, 0, sizing.Process{})
 }

@@ -8,18 +8,21 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node/internal/sizing"
 )
 
 func TestTheSoftLimitLeavesTheHostRoom(t *testing.T) {
 	for name, c := range map[string]struct{ state, live, want int64 }{
-		"a full state":               {240, 250, 360},
-		"a second copy":              {240, 480, 540},
+		"a full state":               {200, 250, 384},
+		"a second copy":              {200, 400, 450},
+		"a nearly full container":    {240, 500, 512},
 		"a host of medium size":      {160, 344, 387},
 		"a host near the limit":      {80, 400, 0},
 		"a host far above the limit": {240, 2000, 0},
 		"no large state":             {0, 10, 0},
 	} {
-		require.Equal(t, c.want*mib, softLimitFor(360*mib, c.state*mib, heap{live: c.live * mib}), name)
+		require.Equal(t, c.want*mib, softLimitFor(sizing.Process{Container: 544 * mib}, c.state*mib, heap{live: c.live * mib}), name)
 	}
 }
 
@@ -31,7 +34,7 @@ func TestTheSoftLimitLastsOnlyWhileAStateIsLarge(t *testing.T) {
 	}
 	a, b := monitor(), monitor()
 
-	a.restrainGarbage(150 * mib)
+	a.restrainGarbage(140 * mib)
 	require.EqualValues(t, math.MaxInt64, limit())
 	a.restrainGarbage(160 * mib)
 	require.EqualValues(t, 768*mib, limit())

@@ -21,7 +21,7 @@ func TestEachProblemComesWithValuesToSet(t *testing.T) {
 		problem            Problem
 		advice             string
 	}{
-		{512, 0, false, 200, 0, None, ""},
+		{512, 0, false, 170, 0, None, ""},
 		{512, 0, false, 220, 0, Unlimited, "Then run 'clatter limits set memory_bytes 153MiB'."},
 		{512, 0, true, 110, 0, Unlimited, "Then run 'clatter limits set memory_bytes 65MiB'."},
 		{512, 500, false, 220, 0, Unlimited, "memory_bytes 153MiB', and use GOMEMLIMIT=358MiB"},
@@ -59,10 +59,10 @@ func TestFollowingTheAdviceEndsTheWarning(t *testing.T) {
 func TestTheDerivedLimitFollowsTheLowerOfContainerAndGOMEMLIMIT(t *testing.T) {
 	for p, want := range map[Process]int64{
 		{}:                                  0,
-		{Container: 512 * mib}:              291,
-		{Container: 512 * mib, NoDir: true}: 145,
+		{Container: 512 * mib}:              249,
+		{Container: 512 * mib, NoDir: true}: 124,
 		{Container: 512 * mib, GoLimit: 200 * mib}: 200,
-		{Container: 512 * mib, GoLimit: 900 * mib}: 223,
+		{Container: 512 * mib, GoLimit: 900 * mib}: 191,
 		{GoLimit: 400 * mib}:                       400,
 		{Container: 32 * mib}:                      64,
 		{Container: 4 * Unset}:                     Unset/mib - 1,
@@ -72,9 +72,9 @@ func TestTheDerivedLimitFollowsTheLowerOfContainerAndGOMEMLIMIT(t *testing.T) {
 }
 
 func TestADerivedLimitIsAProblemOnlyForAReplicaThatTheStateOutgrows(t *testing.T) {
-	limit := Limit{Bytes: 291 * mib, Derived: true}
-	require.Equal(t, None, Process{Container: 512 * mib}.Check(250*mib, limit))
+	limit := Limit{Bytes: 249 * mib, Derived: true}
+	require.Equal(t, None, Process{Container: 512 * mib}.Check(200*mib, limit))
 	standby := Process{Container: 256 * mib}
-	require.Equal(t, StateTooLarge, standby.Check(250*mib, limit))
-	require.NotContains(t, standby.Advice(250*mib, limit), "limits set", "a typed limit would no longer follow the memory")
+	require.Equal(t, StateTooLarge, standby.Check(200*mib, limit))
+	require.NotContains(t, standby.Advice(200*mib, limit), "limits set", "a typed limit would no longer follow the memory")
 }

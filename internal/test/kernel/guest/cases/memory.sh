@@ -58,8 +58,8 @@ oom_kills() {
 # backlog:disks|memory checks that three unequal voters without any setting refuse a backlog before the smallest is
 # killed. At that limit they verify a backup and restore one. The limit then follows a resize.
 case_backlog() {
-	local small=224 large=256 limit=103 raised=124 answer node
-	[ $1 = disks ] || NO_DIR=1 small=320 large=384 limit=83 raised=103
+	local small=256 large=288 limit=83 raised=103 answer node
+	[ $1 = disks ] || NO_DIR=1 small=352 large=384 limit=72 raised=83
 	plain_disks ext4
 	use_store 30s
 	use_cgroups
