@@ -43,7 +43,7 @@ pg_bouncer() {
 		'listen_addr = 127.0.0.1' "listen_port = $port" 'unix_socket_dir =' 'ignore_startup_parameters = extra_float_digits' \
 		'max_client_conn = 500' 'server_round_robin = 1' 'server_login_retry = 1' \
 		"pidfile = $dir/pgbouncer.pid" "logfile = $dir/pgbouncer.log" >"$dir/pgbouncer.ini"
-	"${as[@]}" "$CLATTER_PGBOUNCER" -d "$dir/pgbouncer.ini" >>"$dir.log" 2>&1 || return
+	"${as[@]}" "$CLATTER_TEST_PGBOUNCER" -d "$dir/pgbouncer.ini" >>"$dir.log" 2>&1 || return
 	for _ in {1..300}; do
 		"$bin/pg_isready" -q -d "postgres://app@127.0.0.1:$port/app" && echo "127.0.0.1:$port" && return
 		sleep 0.1
@@ -76,7 +76,7 @@ pg_program() {
 #   CLATTER_SQL_POOLED_B   app on B through PgBouncer, which serves all databases of B
 #   CLATTER_SQL_CRASH_A    a program that stops A without a checkpoint and starts it again
 #   CLATTER_SQL_CONTROL    a program that runs pg, pg_start or pg_pair, for a test's own servers
-#   CLATTER_PGBOUNCER      the path of PgBouncer
+#   CLATTER_TEST_PGBOUNCER      the path of PgBouncer
 with_postgresql() (
 	PATH=$PATH:/usr/sbin
 	need_postgresql
@@ -89,7 +89,7 @@ with_postgresql() (
 		chown postgres "$dir"
 	fi
 	trap pg_stop_all EXIT
-	export CLATTER_PGBOUNCER=${CLATTER_PGBOUNCER:-$(command -v pgbouncer)}
+	export CLATTER_TEST_PGBOUNCER=${CLATTER_TEST_PGBOUNCER:-$(command -v pgbouncer)}
 	prepared='-c max_prepared_transactions=100 -c max_connections=400'
 	pg template initdb -A trust -U postgres --no-sync &&
 		printf '%s\n' 'CREATE ROLE app LOGIN' 'CREATE DATABASE app OWNER app' |

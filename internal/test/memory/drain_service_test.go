@@ -31,7 +31,7 @@ const (
 	refusedFile = "refused" // they create it when they have used up their headroom
 
 	stagePayload  = 4000
-	fanOutBatches = 400 // together they exceed memory_bytes
+	fanOutBatches = 660 // together they exceed memory_bytes
 )
 
 type (

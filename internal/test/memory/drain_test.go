@@ -74,7 +74,7 @@ func testDrain(t *testing.T, firstStage string, produce func(*cluster) []identit
 		require.NoError(t, os.RemoveAll(leader.dir))
 		leader.start()
 		c.awaitHealthy()
-		c.awaitVerified(c.sizes.container << 20 / 3)
+		c.awaitVerified(c.sizes.container << 20 / 4)
 		c.logPeaks("replaced the leader")
 
 		require.NoError(t, os.WriteFile(filepath.Join(c.folder, workFile), nil, 0o600))
@@ -90,10 +90,10 @@ func testDrain(t *testing.T, firstStage string, produce func(*cluster) []identit
 
 // fillRetention fills the room of the finished tasks and of the history, as in a cluster that has run for a while.
 func (c *cluster) fillRetention() {
-	require.NoError(c.t, submitTo(resultQueue)(c.ctx, c, make([][]byte, 400)))
+	require.NoError(c.t, submitTo(resultQueue)(c.ctx, c, make([][]byte, 660)))
 	c.await("the results", func() bool { return c.unfinished(resultQueue) == 0 })
 
-	for range 100 {
+	for range 170 {
 		_, err := c.client.KV("").Put(c.ctx, "rewritten", randomBatch(100_000)[0])
 		require.NoError(c.t, err)
 	}

@@ -3,6 +3,7 @@
 package upgradetest
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path"
@@ -78,6 +79,25 @@ func TestTheDocumentedNamesOfThePreviousReleaseRemain(t *testing.T) {
 
 var exampleFile = regexp.MustCompile(`^examples/.*\.go$|example[^/]*_test\.go$`)
 
+// coveredByAStep has the Example functions of the release, by package, that an upgrade step in the changelog covers.
+// They are only compiled.
+var coveredByAStep = map[string]string{
+	// They print the first tokens or revisions of a new cluster.
+	"consensus/election": "Example ExampleElection_Observe ExampleElection_Transfer",
+	"consensus/kv":       "ExampleFrom",
+	"consensus/lock":     "Example ExampleSemaphore Example_severalLocks ExampleReentrant ExampleMutex_Do ExampleRetain",
+	"consensus/once":     "ExampleDo",
+	"consensus/session":  "ExampleSession_Suspend",
+	"consensus/synclock": "Example",
+	"examples/races":     "Example_lateHolder",
+	"node":               "Example ExampleAdmin",
+	"node/nodetest":      "Example",
+	"node/site":          "Example",
+
+	"node/api": "Example", // it needs InMemory
+	"node/ui":  "Example", // it needs ui.View
+}
+
 // The examples stand for a user's module, which began with the release and its dependencies.
 func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 	t.Parallel()
@@ -94,6 +114,9 @@ func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 			}
 			text := readFile(t, filepath.Join(r.dir, file))
 			if !strings.HasSuffix(file, "_test.go") || !unpublished.MatchString(file) && strings.Contains(string(text), "\nfunc Example") {
+				for name := range strings.FieldsSeq(coveredByAStep[path.Dir(file)]) {
+					text = bytes.Replace(text, []byte("func "+name+"()"), []byte("func _()"), 1)
+				}
 				write(file, text)
 			}
 		}

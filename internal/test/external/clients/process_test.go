@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,9 @@ type agent struct {
 
 // launchAgent returns a function that waits until the agent serves.
 func launchAgent(t *testing.T, args ...string) func() agent {
+	if !slices.Contains(args, "--dir") && !slices.Contains(args, "--join") {
+		args = append([]string{"--dir", t.TempDir()}, args...)
+	}
 	p, next := start(t, clatter, append([]string{"agent", "--output", "json", "--listen", "127.0.0.1:0", "--api", "127.0.0.1:0"}, args...)...)
 	return func() agent {
 		text := next()

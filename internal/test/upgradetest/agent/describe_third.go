@@ -21,7 +21,7 @@ func schema() []byte {
 // settings has a value for each variable except those for TLS, which only the command line's help lists.
 const settings = `NAME=a CLUSTER=shop DIR=data LISTEN=127.0.0.1:1 TCP=always ADVERTISE=127.0.0.1:2 JOIN=127.0.0.1:3 EXPECT=4
 	JOIN_COMPLETE=true FOUND_ALONE=1 VOTERS=5 STANDBYS=0 NON_VOTER=true REPLACE_AFTER=6s FINALIZE_AFTER=manual LEAVE_TIMEOUT=7s ZONE=east
-	LABEL=a=b,c=d PACE=wan SECRET=word SECRET_FILE=secret POLICY_FILE=policy.yaml LOG_LEVEL=warn LOG_FORMAT=json TOKENS_FROM_CLOCK=true
+	LABEL=a=b,c=d PACE=wan SECRET=word SECRET_FILE=secret POLICY_FILE=policy.yaml LOG_LEVEL=warn LOG_FORMAT=json
 	BACKUP_DIR=store BACKUP_INTERVAL=8m BACKUP_KEEP_LAST=9 BACKUP_KEEP_HOURLY=10 BACKUP_KEEP_DAILY=11 BACKUP_KEY=abcd BACKUP_KEY_FILE=key
 	BACKUP_ALLOW_OLDER=true BACKUP_ALLOW_OTHER_SECRET=true`
 
