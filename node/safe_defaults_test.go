@@ -43,6 +43,8 @@ func TestOnlyLocalhostGetsWholeNamesInTheReport(t *testing.T) {
 		require.NoError(t, err)
 		_, err = n.Election("tenant/ada").Campaign(ctx, nil)
 		require.NoError(t, err)
+		_, err = n.Mutex("invoice:ada").Lock(ctx)
+		require.NoError(t, err)
 
 		report := func(from string) string {
 			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/report", nil)
@@ -51,7 +53,7 @@ func TestOnlyLocalhostGetsWholeNamesInTheReport(t *testing.T) {
 			return w.Body.String()
 		}
 		remote, local := report("10.0.0.9:1"), report("127.0.0.1:1")
-		require.NotContains(t, remote, "/ada")
+		require.NotContains(t, remote, "ada")
 		for _, class := range []string{"invoice", "uploads", "tenant"} {
 			require.Contains(t, remote, class+"/(hidden)")
 			require.Contains(t, local, class+"/ada")

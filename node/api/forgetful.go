@@ -7,8 +7,8 @@ import (
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
-// A cluster in memory and without a store forgets its holds when all its nodes restart, while the callers go on. So
-// it promises a hold only for a short time, and grants none until what an earlier process has promised is over.
+// A lone node in memory and without a store forgets its holds when it restarts, while the callers go on. So it
+// promises a hold only for a short time, and grants none until what an earlier process has promised is over.
 
 // forgetfulValidity is more than twice the interval at which the clients renew.
 const forgetfulValidity = 5 * time.Second

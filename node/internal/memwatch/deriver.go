@@ -1,6 +1,7 @@
 package memwatch
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -25,9 +26,14 @@ type Deriver struct {
 	Set func(ctx context.Context, limit int64) (bool, error)
 
 	offered  circumstances // in which this voter has last made its own size count
+	ceiling  int64         // above which it does not follow the state: the lowest limit since its own size has fitted
+	noticed  time.Time     // when it has begun to wait before a raise, or zero
 	limited  uint64        // the cluster in which it has seen a limit; if that is gone, an operator has removed it
 	failures failureLog
 }
+
+// raiseAfter gives smaller voters that have started at the same time the chance to see the limit before a raise.
+const raiseAfter = 3 * time.Second
 
 // circumstances are what can make room for a higher limit.
 type circumstances struct {
@@ -63,7 +69,8 @@ func (d *Deriver) step(ctx context.Context) time.Duration {
 		return d.failures.note(d.Log, err, limit)
 	}
 
-	if d.offered = now; set {
+	d.offered, d.noticed = now, time.Time{}
+	if set {
 		d.Log.Info("memory_bytes was derived from this node's memory",
 			"memory_bytes", sizing.Format(limit), "state_bytes", p.StateBytes, "memory", process.String())
 		return pollEvery
@@ -73,10 +80,19 @@ func (d *Deriver) step(ctx context.Context) time.Duration {
 
 // next returns the limit to set, or 0 to leave it.
 func (d *Deriver) next(p localstate.Position, now circumstances) int64 {
-	// A limit that the state fills would keep a backlog from draining. So it follows a larger state down instead.
-	lowest := max(now.fits, sizing.JustAbove(p.StateBytes))
 	if p.MemoryLimit != 0 {
 		d.limited = p.Cluster
+	}
+	if !p.MemoryDerived || d.offered.incarnation != now.incarnation {
+		d.ceiling = 0
+	}
+
+	// A limit that the state fills would keep a backlog from draining. So it follows a larger state down instead.
+	// It never follows the state up, which each raise by a larger voter would otherwise allow.
+	lowest := max(now.fits, sizing.JustAbove(p.StateBytes))
+	if p.MemoryDerived {
+		d.ceiling = max(min(cmp.Or(d.ceiling, p.MemoryLimit), p.MemoryLimit), now.fits)
+		lowest = min(lowest, d.ceiling)
 	}
 
 	switch {
@@ -85,10 +101,16 @@ func (d *Deriver) next(p localstate.Position, now circumstances) int64 {
 	case !p.MemoryDerived:
 		return 0
 	case p.MemoryLimit < now.fits && d.offered != now:
+		if d.noticed.IsZero() {
+			d.noticed = time.Now()
+		}
+		if time.Since(d.noticed) < raiseAfter {
+			return 0
+		}
 		return now.fits
 	}
 
-	d.offered = now
+	d.offered, d.noticed = now, time.Time{}
 	if worthwhile := lowest == now.fits || lowest < p.MemoryLimit/100*95; lowest < p.MemoryLimit && worthwhile {
 		return lowest
 	}

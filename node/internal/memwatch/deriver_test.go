@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -47,55 +49,77 @@ func (v *voters) restart(i int, size int64) {
 func (v *voters) settle(state int64) int64 {
 	v.at.StateBytes = state * mib
 	var before int
-	for range 4 {
+	for range 6 {
 		before = v.writes
 		for _, d := range v.all {
 			d.step(v.Context())
 		}
+		time.Sleep(raiseAfter)
 	}
 	require.Equal(v, before, v.writes, "the voters keep changing the limit")
 	return v.at.MemoryLimit / mib
 }
 
 func TestTheLimitFollowsTheSmallestVoter(t *testing.T) {
-	v := newVoters(t, 800, 200, 400)
-	require.Zero(t, v.settle(99), "a small state gets no limit")
-	require.EqualValues(t, 200, v.settle(100))
+	synctest.Test(t, func(t *testing.T) {
+		v := newVoters(t, 800, 200, 400)
+		require.Zero(t, v.settle(99), "a small state gets no limit")
+		require.EqualValues(t, 200, v.settle(100))
 
-	v.restart(0, 900)
-	require.EqualValues(t, 200, v.settle(100))
-	v.restart(1, 900)
-	require.EqualValues(t, 400, v.settle(100))
-	v.all, v.at.Voters = v.all[:1], 1
-	require.EqualValues(t, 900, v.settle(100))
+		v.restart(0, 900)
+		require.EqualValues(t, 200, v.settle(100))
+		v.restart(1, 900)
+		require.EqualValues(t, 400, v.settle(100))
+		v.all, v.at.Voters = v.all[:1], 1
+		require.EqualValues(t, 900, v.settle(100))
 
-	v.at.MemoryLimit, v.at.Rev = 200*mib, command.Rev(1<<62) // a backup of smaller machines
-	require.EqualValues(t, 900, v.settle(100))
+		v.at.MemoryLimit, v.at.Rev = 200*mib, command.Rev(1<<62) // a backup of smaller machines
+		require.EqualValues(t, 900, v.settle(100))
+	})
 }
 
 func TestTheLimitFollowsALargerStateDownAndNeverUp(t *testing.T) {
-	v := newVoters(t, 200)
-	require.EqualValues(t, 500, v.settle(350))
-	v.restart(0, 200)
-	require.EqualValues(t, 500, v.settle(380))
-	require.EqualValues(t, 500, v.settle(345), "a small step is not worth a write")
-	require.EqualValues(t, 400, v.settle(280))
-	require.EqualValues(t, 200, v.settle(10))
+	synctest.Test(t, func(t *testing.T) {
+		v := newVoters(t, 200)
+		require.EqualValues(t, 500, v.settle(350))
+		v.restart(0, 200)
+		require.EqualValues(t, 500, v.settle(380))
+		require.EqualValues(t, 500, v.settle(345), "a small step is not worth a write")
+		require.EqualValues(t, 400, v.settle(280))
+		require.EqualValues(t, 200, v.settle(10))
+	})
 }
 
 func TestALimitThatWasChosenOrRemovedStays(t *testing.T) {
-	v := newVoters(t, 200)
-	v.settle(100)
-	v.at.MemoryLimit, v.at.MemoryDerived = 999*mib, false
-	require.EqualValues(t, 999, v.settle(500))
-	v.at.MemoryLimit = 0
-	require.Zero(t, v.settle(140))
-	v.restart(0, 200)
-	require.EqualValues(t, 200, v.settle(140))
+	synctest.Test(t, func(t *testing.T) {
+		v := newVoters(t, 200)
+		v.settle(100)
+		v.at.MemoryLimit, v.at.MemoryDerived = 999*mib, false
+		require.EqualValues(t, 999, v.settle(500))
+		v.at.MemoryLimit = 0
+		require.Zero(t, v.settle(140))
+		v.restart(0, 200)
+		require.EqualValues(t, 200, v.settle(140))
+	})
 }
 
 func TestAStandbyDerivesNothing(t *testing.T) {
-	v := newVoters(t, 200)
-	v.at.Votes = false
-	require.Zero(t, v.settle(150))
+	synctest.Test(t, func(t *testing.T) {
+		v := newVoters(t, 200)
+		v.at.Votes = false
+		require.Zero(t, v.settle(150))
+	})
+}
+
+func TestRestartsOfALargeVoterDoNotRaiseTheLimitOfAFullCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newVoters(t, 1000, 200)
+		v.settle(100)
+		v.restart(0, 1000)
+		require.EqualValues(t, 200, v.settle(160))
+
+		v.restart(0, 1000)
+		v.restart(1, 200)
+		require.EqualValues(t, 200, v.settle(160), "after a restart of all")
+	})
 }

@@ -1,8 +1,10 @@
 package memwatch
 
 import (
+	"fmt"
 	"log/slog"
 	"math"
+	"runtime"
 	"runtime/debug"
 	"testing"
 	"testing/fstest"
@@ -63,3 +65,39 @@ func TestTheMachineCountsOutsideAContainer(t *testing.T) {
 	require.EqualValues(t, 2048*mib, memoryOf(root))
 	require.Zero(t, memoryOf(fstest.MapFS{}))
 }
+
+// BenchmarkAHostWithALargeHeap reports how many times as often Go collects garbage under the node's soft limit as
+// without it. The container has 512 MiB, so the limit would be 358 MiB.
+func BenchmarkAHostWithALargeHeap(b *testing.B) {
+	const state = 80 * mib
+	for _, host := range []int64{20, 150, 300, 360, 500} {
+		b.Run(fmt.Sprint(host, "MiB"), func(b *testing.B) {
+			defer debug.SetGCPercent(debug.SetGCPercent(100))
+			live := make([]byte, host*mib+state)
+			m := &Monitor{Log: slog.New(slog.DiscardHandler), Limits: func() (int64, int64) { return 512 * mib, 0 }}
+			defer m.Close()
+
+			collections := func(state int64) float64 {
+				var before, after runtime.MemStats
+				runtime.GC()
+				runtime.ReadMemStats(&before)
+				for range 100 {
+					m.restrainGarbage(state)
+					for range 1000 {
+						garbage = make([]byte, 64<<10)
+					}
+				}
+				runtime.ReadMemStats(&after)
+				return float64(after.NumGC - before.NumGC)
+			}
+			var ratio float64
+			for b.Loop() {
+				ratio = collections(state) / collections(0)
+			}
+			b.ReportMetric(ratio, "times-the-collections")
+			runtime.KeepAlive(live)
+		})
+	}
+}
+
+var garbage []byte
