@@ -8,7 +8,8 @@ func (c *Config) hasSeeds() bool { return len(c.Join) > 0 || c.Discover != nil }
 // where Dir holds no cluster, because a node that has one never bootstraps.
 func (c *Config) checkFounding() error {
 	otherSeeds := c.Discover != nil || slices.ContainsFunc(c.Join, func(seed string) bool { return !c.isOwnSeed(seed) })
-	forgets := c.Dir == "" && !c.loopback()
+	reachable := Config{Listen: c.Listen, Advertise: c.Advertise} // whatever its seeds, a node on loopback has only local peers
+	forgets := c.Dir == "" && !reachable.loopback()
 
 	switch {
 	case c.Expect == 0 && !c.hasSeeds():

@@ -22,10 +22,9 @@
 //		return err
 //	})
 //
-// Give each node its own Name, Listen and Dir, and all of them the same Join, Expect and secret. If
-// the nodes have a Dir, give those that you add later Expect 0, or they can start a second cluster. The
-// zero [Config] is a cluster of one, in memory, and [ConfigFromEnv] reads a Config from CLATTER_
-// variables. To handle signals yourself, call [Start], and [Node.Leave] before the process exits.
+// Give each node its own Listen and Dir, and all of them the same Join, Expect and secret. The zero [Config] is a
+// cluster of one, in memory, and [ConfigFromEnv] reads a Config from CLATTER_ variables. To handle signals yourself,
+// call [Start], and [Node.Leave] before the process exits.
 //
 //   - [Node.Mutex], [Node.RWMutex], [Node.Semaphore] and [Node.LockAll] are locks, and [Node.Election] chooses a leader.
 //   - [Node.KV] stores keys, [Node.Counter] counts, and [Node.Limiter] limits rates.

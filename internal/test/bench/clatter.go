@@ -26,6 +26,7 @@ func startNode(ctx context.Context, l layout, nonVoter bool) (*node.Node, error)
 	cfg := node.Config{
 		Name: memberName(l.Number), Dir: filepath.Join(l.Dir, memberName(l.Number)), Listen: "127.0.0.1:0",
 		Join: l.Peers, NonVoter: nonVoter, Secret: secret, Logger: discard,
+		MemoryBytes: 1 << 40, // no limit, as in the other systems
 	}
 	if l.Number < members {
 		cfg.Listen, cfg.Expect = l.Peers[l.Number], members

@@ -201,7 +201,7 @@ func TestANewcomerWithoutALeaderMakesRoomForTheHistory(t *testing.T) {
 	testsize.Large(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	simulate(t, 1, setup{idle: true, size: 3, list: service, configure: func(cfg *node.Config) {
-		cfg.Discover, cfg.Join = nil, []string{address(0), address(1), address(2)}
+		cfg.Discover, cfg.Join, cfg.FoundAlone = nil, []string{address(0), address(1), address(2)}, true
 	}}, func(f *fleet) {
 		first := f.serving(f.start(f.newSpecs(3, false)...)...)
 		f.write(first[2], "history")
@@ -217,9 +217,9 @@ func TestANewcomerWithoutALeaderMakesRoomForTheHistory(t *testing.T) {
 	})
 }
 
-func TestASilentMinorityOfSeedsDelaysTheBootstrapByALease(t *testing.T) {
+func TestFoundAloneWaitsALeaseForASilentSeed(t *testing.T) {
 	t.Parallel()
-	simulate(t, 1, setup{idle: true, size: 3, list: service}, func(f *fleet) {
+	simulate(t, 1, setup{idle: true, size: 3, list: service, configure: func(cfg *node.Config) { cfg.FoundAlone = true }}, func(f *fleet) {
 		f.seeds.set(address(9), true)
 		began := time.Now()
 		pods := f.start(f.newSpecs(3, false)...)
