@@ -3,13 +3,10 @@
 package session
 
 import (
-	"context"
 	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Sleeper is a keeper on a machine that tests suspend.
@@ -61,16 +58,3 @@ func AdvanceClock(k *Keeper, d time.Duration) { k.base = k.base.Add(-d) }
 
 // Warnings counts the warnings that a session keeps.
 func Warnings(s *Session) int { return len(s.warnings) }
-
-// Sequence reserves the number of a command, which must then be sent with DoAt.
-func (s *Session) Sequence() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.books.next()
-}
-
-// DoAt is Do for a reserved sequence. It does not wait if the cluster has no room for the answer.
-func (s *Session) DoAt(ctx context.Context, seq uint64, op command.Op, body command.Message) (command.Result, error) {
-	out := &outgoing{session: s, signature: signature{seq: seq}}
-	return s.send(ctx, command.Cmd{Op: op, Body: command.Encode(body)}, out, op == command.OpSuspend)
-}

@@ -161,6 +161,15 @@ func (f *fake) open(s *session.Session) bool {
 	return res.Code == command.OK
 }
 
+// line asks for the lock "m" and returns the sequence and, unless it was granted, who waits.
+func line(t *testing.T, s *session.Session) (seq uint64, granted <-chan command.Event) {
+	seq = s.Sequence()
+	s.Await(seq, command.SpaceLock, "m")
+	_, err := s.DoAt(t.Context(), seq, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "m"})
+	require.NoError(t, err)
+	return seq, s.News(seq)
+}
+
 func release(t *testing.T, s *session.Session, seq uint64, token command.Token) {
 	_, err := s.Do(t.Context(), command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "m", Target: seq, Token: token})
 	require.NoError(t, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -99,6 +100,54 @@ func TestARefusedRenewalIsRepeatedAtIntervals(t *testing.T) {
 	})
 }
 
+func TestALostGrantIsFoundBehindHundredsWhoStillWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		a, err := f.keeper(t, "a", ttl).Default(t.Context())
+		require.NoError(t, err)
+		b, err := f.keeper(t, "b", ttl).Default(t.Context())
+		require.NoError(t, err)
+		for _, s := range append([]*session.Session{a}, slices.Repeat([]*session.Session{b}, 300)...) {
+			seq := s.Sequence()
+			s.Await(seq, command.SpaceLock, "busy")
+			_, err := s.DoAt(t.Context(), seq, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "busy"})
+			require.NoError(t, err)
+		}
+		f.set(func() { f.notice = func(command.Event) bool { return false } })
+		f.away.Store(int64(100 * time.Millisecond)) // from site to site and back
+		first, _ := line(t, a)
+		_, granted := line(t, b)
+		release(t, a, first, 1)
+		select {
+		case <-granted:
+		case <-time.After(2 * interval(b)):
+			t.Error("it holds and does not know")
+		}
+	})
+}
+
+func TestWhoMissedItsGrantAndItsEndDoesNotWaitForEver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		a, err := f.keeper(t, "a", ttl).Default(t.Context())
+		require.NoError(t, err)
+		b, err := f.keeper(t, "b", ttl).Default(t.Context())
+		require.NoError(t, err)
+		first, _ := line(t, a)
+		second, granted := line(t, b)
+		f.set(func() { f.notice = func(command.Event) bool { return false } })
+		release(t, a, first, 1)
+		_, err = a.Do(t.Context(), command.OpRevoke, &command.Revoke{Space: command.SpaceLock, Name: "m", Unsafe: true})
+		require.NoError(t, err)
+		began := time.Now()
+		require.Equal(t, command.EventRevoked, (<-granted).Kind)
+		require.LessOrEqual(t, time.Since(began), interval(b)+time.Millisecond)
+		var h holder
+		b.Hold(second, &h)
+		require.True(t, h.wanted.Ending, "also if it had heard of the grant a moment before")
+	})
+}
+
 func TestLeavingWaitsForWhatRunsUnderASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -131,6 +180,26 @@ func TestLeavingOutOfTimeLeavesWhatRunsToExpire(t *testing.T) {
 		defer cancel()
 		require.ErrorIs(t, k.Leave(ctx), context.DeadlineExceeded)
 		require.True(t, f.open(s))
+	})
+}
+
+func TestContextsHaveEndedWhenTheKeeperIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newFake().keeper(t, "a", ttl)
+		s, err := k.Default(t.Context())
+		require.NoError(t, err)
+		var told, dropped, late holder
+		s.Hold(s.Sequence(), &told)
+		seq := s.Sequence()
+		s.Hold(seq, &dropped)
+		s.Drop(seq)
+		k.Close()
+		require.Equal(t, consensus.ErrClosed, told.lost)
+		require.NoError(t, dropped.lost)
+		s.Hold(s.Sequence(), &late)
+		require.Equal(t, consensus.ErrClosed, late.lost, "at once")
+		_, err = k.Default(t.Context())
+		require.ErrorIs(t, err, consensus.ErrClosed)
 	})
 }
 

@@ -69,7 +69,7 @@ func (l answerLimit) loseAnswers(c *cell) []error {
 			c.must(errOf(c.core.node.KV("ballast/").Put(ctx, "value", value)))
 		}
 		brief, cancel := context.WithTimeout(ctx, fastLink.Delay)
-		_, unknown[i] = s.Do(brief, command.OpTxn, &swap)
+		_, unknown[i] = s.DoAt(brief, s.Sequence(), command.OpTxn, &swap)
 		cancel()
 		require.ErrorIs(c.t, unknown[i], consensus.ErrUnknown)
 		c.must(pause(ctx, 10*time.Millisecond))
