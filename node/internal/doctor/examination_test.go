@@ -72,15 +72,18 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"warning redundancy: One more failure":            func(e *examination) { e.Raft.Tolerates = 0 },
 		"warning lag: b is 50000 log entries behind":      func(e *examination) { e.Raft.Lag = map[string]uint64{"b": 50_000, "c": 3} },
 		"note member_failed: d is listed as failed":       func(e *examination) { e.Members[3].State = membership.StateFailed },
-		"warning no_data_directory: b is voting":          func(e *examination) { e.Members[1].Note.NoDir, e.Members[3].Note.NoDir = true, true },
-		`note zones: Zone "x" has 2 of the 3`:             func(e *examination) { e.Members[0].Zone, e.Members[1].Zone, e.Members[2].Zone = "x", "x", "y" },
-		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
-		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
-		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },
-		"error backup_undecodable: b cannot decode":       func(e *examination) { withBackups(e, 4, 0).Undecodable = "shop/1.backup" },
-		"warning backup_failed: b cannot use":             func(e *examination) { withBackups(e, 4, 0).Err = "denied" },
-		"error backup_old: No backup has been saved":      func(e *examination) { withBackups(e, 4, time.Hour) },
-		"warning backup_settings: c, d are voting or":     func(e *examination) { withBackups(e, 2, 0); e.Members[3].Role = RoleStandby },
+		"warning no_data_directory: b is voting": func(e *examination) {
+			e.Members[1].Note.NoDir, e.Members[3].Note.NoDir = true, true
+			e.Members[2].Note.NoDir, e.views[2].InMemory = true, true
+		},
+		`note zones: Zone "x" has 2 of the 3`:         func(e *examination) { e.Members[0].Zone, e.Members[1].Zone, e.Members[2].Zone = "x", "x", "y" },
+		"warning unreachable: d is listed as alive":   func(e *examination) { e.views[3].err = errors.New("timeout") },
+		"error replica_failed: The replica of b":      func(e *examination) { e.views[1].Err = "checksum mismatch" },
+		"error disk_full: The disk of b":              func(e *examination) { e.views[1].Raft.DiskFull = true },
+		"error backup_undecodable: b cannot decode":   func(e *examination) { withBackups(e, 4, 0).Undecodable = "shop/1.backup" },
+		"warning backup_failed: b cannot use":         func(e *examination) { withBackups(e, 4, 0).Err = "denied" },
+		"error backup_old: No backup has been saved":  func(e *examination) { withBackups(e, 4, time.Hour) },
+		"warning backup_settings: c, d are voting or": func(e *examination) { withBackups(e, 2, 0); e.Members[3].Role = RoleStandby },
 		"error claim: All calls wait: the cluster is strict": func(e *examination) {
 			e.NoQuorum, withBackups(e, 4, 0).Suspended = consensus.ErrNoQuorum, "the cluster is strict"
 		},

@@ -18,10 +18,15 @@ func (e *examination) checkMembers() {
 			"%s listed as failed. %s", namesAre(failed), effect)
 	}
 
-	if volatile := e.Names(func(m Member) bool { return m.Votes() && m.Note.NoDir }); len(volatile) > 0 && len(e.backupViews()) == 0 {
+	// A node that only joins needs no Dir, and may have become a voter since.
+	unintended := func(m Member) bool {
+		intended := slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.name == m.Name && v.InMemory })
+		return m.Votes() && m.Note.NoDir && !intended
+	}
+	if volatile := e.Names(unintended); len(volatile) > 0 && len(e.backupViews()) == 0 {
 		e.report(Warning, "no_data_directory",
 			"Give the voters a data directory (Dir, or --dir) or a backup store (Backups, or --backup-dir), "+
-				"unless the data is disposable.",
+				"or set InMemory if the data is disposable.",
 			"%s voting without a data directory. If a majority of the voters restarts at once, all data is lost.", namesAre(volatile))
 	}
 
