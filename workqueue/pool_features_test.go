@@ -174,19 +174,15 @@ func TestAQueueAtItsLimitsLeavesThePoolToOthers(t *testing.T) {
 
 func TestAFullPoolWastesNoStartsOfARate(t *testing.T) {
 	t.Parallel()
-	for _, refunds := range []bool{false, true} {
-		bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-			if refunds {
-			}
-			pool := NewPool(1)
-			var rated usage
-			q := handleQueue(t, nodes[0], "rated", Config{Rate: Rate{Starts: 1, Per: 2500 * time.Millisecond}}, Workers{Pool: pool}, working(time.Millisecond, &rated))
-			occupy(t, nodes[0], pool, 1500*time.Millisecond).fill(t, 20)
-			q.fill(t, 20)
-			pass(14 * time.Second)
-			require.Equal(t, 5, rated.now().starts, "refunds: %v", refunds)
-		})
-	}
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		pool := NewPool(1)
+		var rated usage
+		q := handleQueue(t, nodes[0], "rated", Config{Rate: Rate{Starts: 1, Per: 2500 * time.Millisecond}}, Workers{Pool: pool}, working(time.Millisecond, &rated))
+		occupy(t, nodes[0], pool, 1500*time.Millisecond).fill(t, 20)
+		q.fill(t, 20)
+		pass(14 * time.Second)
+		require.Equal(t, 5, rated.now().starts)
+	})
 }
 
 func TestAPoolGoesOnAfterALostSession(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/configtable"
 )
 
-var configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|Listen|Advertise|JoinComplete|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL|LeaveTimeout)\b`)
+var configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|InMemory|Listen|Advertise|JoinComplete|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL|LeaveTimeout)\b`)
 
 // configError rewrites the faults of a node.Config in terms of flags, and returns other errors as they
 // are. joinFlag is the flag for Config.Join.

@@ -114,7 +114,8 @@ func (f *fleet) launch(host int) *process {
 	cmd.Env = append([]string{
 		"GOMAXPROCS=1", "TMPDIR=" + f.dir, "CLATTER_NAME=" + name, "CLATTER_CLUSTER=fleet", "CLATTER_SECRET_FILE=secret",
 		"CLATTER_LISTEN=" + f.port, "CLATTER_ADVERTISE=" + addresses(host)[0], "CLATTER_TCP=accept",
-		"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_JOIN_COMPLETE=true", "CLATTER_EXPECT=3", "CLATTER_IN_MEMORY=true",
+		"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_JOIN_COMPLETE=true", "CLATTER_EXPECT=3",
+		fmt.Sprint("CLATTER_IN_MEMORY=", !f.dirs),
 	}, f.env...)
 	if f.store != "" {
 		cmd.Env = append(cmd.Env, "CLATTER_BACKUP_DIR="+f.store, "CLATTER_BACKUP_INTERVAL=2s")

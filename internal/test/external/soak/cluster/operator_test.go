@@ -98,7 +98,11 @@ func freeTheStoreAfterARecovery(o operator) {
 	o.moveAway(o.path("backups/fleet"))
 	o.awaitSaved("backups")
 	o.awaitHealthy()
-	o.requireAfterRestart("new")
+
+	o.stop(syscall.SIGTERM, 3)
+	o.start(3) // with empty directories
+	o.clatter(o.newest(), "backup", "allow-restore", "--yes")
+	o.requireValue("new")
 }
 
 func clearATrialFromTheFolder(o operator) {
