@@ -23,7 +23,7 @@ func TestEachProblemComesWithValuesToSet(t *testing.T) {
 	}{
 		{512, 0, false, 170, 0, None, ""},
 		{512, 0, false, 220, 0, Unlimited, "Then run 'clatter limits set memory_bytes 153MiB'."},
-		{512, 0, true, 110, 0, Unlimited, "Then run 'clatter limits set memory_bytes 65MiB'."},
+		{512, 0, true, 70, 0, Unlimited, "Then run 'clatter limits set memory_bytes 65MiB'."},
 		{512, 500, false, 220, 0, Unlimited, "memory_bytes 153MiB', and use GOMEMLIMIT=358MiB"},
 		{128, 0, false, 1, 0, None, ""},
 		{128, 0, false, 65, 0, StateTooLarge, "468MiB of memory, and run 'clatter limits set memory_bytes 130MiB'"},
@@ -60,7 +60,7 @@ func TestTheDerivedLimitFollowsTheLowerOfContainerAndGOMEMLIMIT(t *testing.T) {
 	for p, want := range map[Process]int64{
 		{}:                                  0,
 		{Container: 512 * mib}:              249,
-		{Container: 512 * mib, NoDir: true}: 124,
+		{Container: 512 * mib, NoDir: true}: 83,
 		{Container: 512 * mib, GoLimit: 200 * mib}: 200,
 		{Container: 512 * mib, GoLimit: 900 * mib}: 191,
 		{GoLimit: 400 * mib}:                       400,

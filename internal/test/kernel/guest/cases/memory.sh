@@ -59,7 +59,7 @@ oom_kills() {
 # killed. At that limit they verify a backup and restore one. The limit then follows a resize.
 case_backlog() {
 	local small=256 large=288 limit=83 raised=103 answer node
-	[ $1 = disks ] || NO_DIR=1 small=352 large=384 limit=72 raised=83
+	[ $1 = disks ] || NO_DIR=1 small=448 large=480 limit=69 raised=76
 	plain_disks ext4
 	use_store 30s
 	use_cgroups
