@@ -37,12 +37,12 @@ func TestTheSoftLimitLastsOnlyWhileAStateIsLarge(t *testing.T) {
 	a, b := monitor(), monitor()
 
 	a.restrainGarbage(140 * mib)
-	require.EqualValues(t, math.MaxInt64, limit())
+	require.EqualValues(t, int64(math.MaxInt64), limit())
 	a.restrainGarbage(160 * mib)
 	require.EqualValues(t, 768*mib, limit())
 	require.Zero(t, a.Process().GoLimit, "the node's own limit is taken for the host's")
 	a.restrainGarbage(10 * mib)
-	require.EqualValues(t, math.MaxInt64, limit())
+	require.EqualValues(t, int64(math.MaxInt64), limit())
 
 	a.restrainGarbage(200 * mib)
 	b.restrainGarbage(200 * mib)
@@ -50,7 +50,7 @@ func TestTheSoftLimitLastsOnlyWhileAStateIsLarge(t *testing.T) {
 	require.EqualValues(t, 768*mib, limit())
 	b.Close()
 	b.restrainGarbage(200 * mib)
-	require.EqualValues(t, math.MaxInt64, limit())
+	require.EqualValues(t, int64(math.MaxInt64), limit())
 
 	c := monitor()
 	c.restrainGarbage(200 * mib)
@@ -62,7 +62,7 @@ func TestTheSoftLimitLastsOnlyWhileAStateIsLarge(t *testing.T) {
 
 func TestTheMachineCountsOutsideAContainer(t *testing.T) {
 	root := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal:        2097152 kB\nMemFree:            1024 kB\n")}}
-	require.EqualValues(t, 2048*mib, memoryOf(root))
+	require.EqualValues(t, int64(2048*mib), memoryOf(root))
 	require.Zero(t, memoryOf(fstest.MapFS{}))
 }
 
