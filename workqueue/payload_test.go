@@ -24,8 +24,8 @@ type mixed struct {
 	From    netip.Addr
 	Any     any
 	Err     error
-	Ignored func() `msgpack:"-"`
-	hidden  chan int
+	Ignored func()   `msgpack:"-"`
+	hidden  chan int `msgpack:"-"`
 }
 
 type embedded struct{ Count int }

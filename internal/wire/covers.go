@@ -40,17 +40,3 @@ func coversElements(whole, part [][]byte) bool {
 	}
 	return true
 }
-
-// elementsOf returns the elements of an array, or the keys and values of a map in turn. It returns nil
-// unless the first byte of b is of that kind.
-func elementsOf(b []byte, isKind func(byte) bool) (elements [][]byte) {
-	if !isKind(b[0]) {
-		return nil
-	}
-
-	w := walk{rest: b, budget: MaxElements}
-	for _, count := w.next(); count > 0; count-- {
-		elements = append(elements, w.take())
-	}
-	return elements
-}

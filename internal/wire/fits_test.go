@@ -105,7 +105,7 @@ func FuzzFits(f *testing.F) {
 		if Check(b, MaxElements) != nil {
 			return
 		}
-		w := walk{rest: b, budget: MaxElements}
+		w := cursor{rest: b}
 		if w.fit(shapeOf(reflect.TypeFor[narrow]())) == nil {
 			require.Empty(t, w.rest)
 		}

@@ -2,7 +2,9 @@ package wire
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
 	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
@@ -39,22 +42,74 @@ type Conversion struct {
 // ConvertJSON converts a document that has passed [CheckJSON] to msgpack. A number with a fraction or
 // an exponent is a float64, and any other is an exact integer.
 func ConvertJSON(doc []byte) ([]byte, Conversion, error) {
-	var out bytes.Buffer
-	c := converter{Encoder: msgpack.NewEncoder(&out), budget: MaxElements}
-	err := c.value(bytes.TrimSpace(doc))
-	if err == nil {
-		err = Check(out.Bytes(), MaxElements)
-	}
+	c, err := convert(doc)
+	return c.body, c.Conversion, err
+}
+
+// ConvertPrinted converts and marks a document that an operator has given in the form of [Print]. A payload always
+// gets the trailer of its zones, which tells it from the converted form of earlier releases.
+func ConvertPrinted(doc []byte, isPayload bool, cluster Version) ([]byte, error) {
+	c, err := convert(doc)
 	if err != nil {
-		return nil, c.Conversion, err
+		return nil, err
 	}
-	return out.Bytes(), c.Conversion, nil
+
+	b, note := MarkJSON(c.body), c.zones.note()
+	if isPayload && markedJSON(b) {
+		note = cmp.Or(note, zonesNote)
+	}
+	if note == "" {
+		return b, nil
+	}
+	if _, trailer := cluster.allows(); trailer {
+		b = appendNote(b, note)
+	}
+	return b, nil
+}
+
+// The converted form of a document is the result of [ConvertJSON], marked by a 32-bit length on its outermost map or
+// array where 16 bits would do. Marshal never writes that, and every msgpack decoder reads it. Its readers refuse
+// unknown keys. The command line and api.JSON write it.
+
+// MarkJSON marks b, which has passed [Check], as converted from JSON. A scalar stays as it is.
+func MarkJSON(b []byte) []byte {
+	if len(b) == 0 {
+		return b
+	}
+	c := cursor{rest: b}
+	switch _, n := c.next(); {
+	case isMap(b[0]):
+		return append(binary.BigEndian.AppendUint32([]byte{msgpcode.Map32}, uint32(n/2)), c.rest...)
+	case isArray(b[0]):
+		return append(binary.BigEndian.AppendUint32([]byte{msgpcode.Array32}, uint32(n)), c.rest...)
+	}
+	return b
+}
+
+func markedJSON(b []byte) bool {
+	return len(b) >= 5 && (b[0] == msgpcode.Map32 || b[0] == msgpcode.Array32) && b[1] == 0 && b[2] == 0
 }
 
 type converter struct {
 	*msgpack.Encoder
 	Conversion
 	budget int // elements that may still follow
+
+	body  []byte // nil after an error
+	zones zones
+}
+
+func convert(doc []byte) (converter, error) {
+	var out bytes.Buffer
+	c := converter{Encoder: msgpack.NewEncoder(&out), budget: MaxElements}
+	err := c.value(bytes.TrimSpace(doc))
+	if err == nil {
+		err = Check(out.Bytes(), MaxElements)
+	}
+	if err == nil {
+		c.body = out.Bytes()
+	}
+	return c, err
 }
 
 // tagOf returns the tag and its argument if doc is a tagged value, and otherwise "".
@@ -171,6 +226,9 @@ func (c *converter) tagged(tag string, argument []byte) error {
 		if err != nil {
 			return errors.New(`it needs a time such as "2030-01-02T15:04:05Z"`)
 		}
+		if !t.IsZero() {
+			c.zones = append(c.zones, zoneOf(t))
+		}
 		return c.EncodeTime(t)
 	}
 
@@ -185,6 +243,9 @@ func (c *converter) tagged(tag string, argument []byte) error {
 	if err := Check(b, MaxElements); err != nil {
 		return err
 	}
+	inside := cursor{rest: b}
+	inside.skip(1)
+	c.zones = append(c.zones, slices.Repeat(zones{noZone}, inside.times)...)
 	return c.Encode(msgpack.RawMessage(b))
 }
 

@@ -11,17 +11,22 @@ import (
 )
 
 func TestTheTextFormIsStable(t *testing.T) {
-	require.Equal(t, "\xc9\x00\x00\x00\x08JJSON[ 1]", string(KeepJSON([]byte("[ 1]"), 14)))
+	require.Equal(t, "\xc9\x00\x00\x00\x0bJJSON\ufeff[ 1]", string(KeepJSON([]byte("[ 1]"), 17)))
+	require.Equal(t, "\xc9\x00\x00\x00\x08JJSON[ 1]", string(KeepWrappedJSON([]byte("[ 1]"), 14)))
 
 	spaced := "[" + strings.Repeat(" ", 100) + "1]"
 	stored := KeepJSON([]byte(spaced), 40)
 	require.Len(t, stored, 40)
-	require.Equal(t, "\xc9\x00\x00\x00\x22JJSOZ", string(stored[:JSONTextOverhead]))
+	require.Equal(t, "\xc9\x00\x00\x00\x22JJSOZ", string(stored[:textHead]))
 	doc, ok := JSONText(stored)
 	require.True(t, ok)
 	require.Equal(t, spaced, string(doc))
 
-	require.Equal(t, "\xdd\x00\x00\x00\x01\x01", string(KeepJSON([]byte(spaced), 6)), "only the converted form fits")
+	require.Equal(t, "\xdd\x00\x00\x00\x01\x01", string(KeepWrappedJSON([]byte(spaced), 6)), "only the converted form fits")
+	require.Greater(t, len(KeepJSON([]byte(spaced), 6)), 6, "a caller's text must not lose its mark")
+
+	wide := "[" + strings.Repeat("0.5,", 100) + "0]"
+	require.Len(t, KeepJSON([]byte(wide), len(wide)+textHead), len(wide)+textHead, "the mark does not count")
 }
 
 func FuzzAnyJSONTextIsSafeToRead(f *testing.F) {

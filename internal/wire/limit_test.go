@@ -36,5 +36,5 @@ func TestBytesBeyondTheLimitAreNotStored(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1<<20, n)
 	require.NoError(t, l.WriteByte(1))
-	require.Zero(t, l.Cap())
+	require.Zero(t, cap(l.b))
 }

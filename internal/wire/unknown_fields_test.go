@@ -50,8 +50,8 @@ func TestUnknownFieldsAreThoseWhoseDataIsDropped(t *testing.T) {
 		"zero":         {object{"a": 0, "b": "", "c": false, "d": nil, "e": 0.0, "f": time.Time{}, "g": Line{}, "h": []int{}, "i": [16]byte{}}, ""},
 		"scalars":      {object{"a": -1, "b": "x", "c": true, "d": 256, "e": 0.5, "f": time.Unix(0, 0)}, "a b c d e f"},
 		"containers":   {object{"a": Line{"mug"}, "b": []int{0}, "c": map[string]struct{}{"x": {}}, "d": map[int]int{7: 0}}, "a b c d"},
-		"another case": {object{"item": "mug"}, "item"}, // msgpack compares names exactly
-		"ignored":      {object{"Ignored": 1}, "Ignored"},
+		"another case": {object{"item": "mug"}, ""},
+		"ignored":      {object{"Ignored": 1}, ""},
 		"nested":       {object{"Next": object{"Lines": []any{priced, priced}}, "ByUser": object{"alice": priced}}, "Next.Lines.Price ByUser.Price"},
 	} {
 		b, err := Marshal(c.stored)
@@ -59,17 +59,6 @@ func TestUnknownFieldsAreThoseWhoseDataIsDropped(t *testing.T) {
 		require.NoError(t, Unmarshal(b, new(order)), name)
 		assert.ElementsMatch(t, strings.Fields(c.want), UnknownFields(b, reflect.TypeFor[*order]()), name)
 	}
-}
-
-func TestUnknownFieldsAreLimited(t *testing.T) {
-	stored := map[string]int{}
-	for i := range 2 * maxUnknownFields {
-		stored[strings.Repeat("x", i)] = 1
-	}
-	b, err := Marshal(stored)
-	require.NoError(t, err)
-
-	assert.Len(t, UnknownFields(b, reflect.TypeFor[struct{ N int }]()), maxUnknownFields)
 }
 
 func BenchmarkUnknownFields(b *testing.B) {

@@ -55,12 +55,9 @@ func decodeMixedEntries(d *msgpack.Decoder, n int, named map[string]any) (map[an
 	return all, nil
 }
 
-// CheckReadable returns why b, which Marshal has written, could not be decoded into a t, which may be nil.
-// It covers what [Travels] cannot tell from the type: the limits of [Check], and interfaces in the keys of maps.
-func CheckReadable(b []byte, t reflect.Type) error {
-	if err := Check(b, MaxElements); err != nil || t == nil || !natureOf(t).anyKeys {
-		return err
-	}
+// checkKeys returns why b, which Marshal has written, could not be decoded into a t because of interfaces in the keys
+// of maps. [Travels] cannot tell that from the type.
+func checkKeys(b []byte, t reflect.Type) error {
 	if err := Unmarshal(b, reflect.New(t).Interface()); err != nil {
 		return fmt.Errorf("it could not be read back, so give the keys of its maps a concrete type: %w", err)
 	}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"math"
 	"net/netip"
 	"reflect"
 	"testing"
@@ -31,9 +32,8 @@ func TestAMapInAnInterfaceKeepsKeysOfEveryType(t *testing.T) {
 
 func TestInterfaceKeysAreRefusedOnlyIfTheyCannotBeRead(t *testing.T) {
 	check := func(v any) error {
-		b, err := Marshal(v)
-		require.NoError(t, err)
-		return CheckReadable(b, reflect.TypeOf(v))
+		_, err := MarshalValue(v, math.MaxInt, Newest)
+		return err
 	}
 	require.NoError(t, check(&map[any]int{1: 1, "a": 2}))
 	require.NoError(t, check(map[string]any{"a": map[any]int{gridPoint{}: 1}}))

@@ -18,7 +18,7 @@ func TestWithoutZeroFieldsDropsOnlyStructFieldsAtZero(t *testing.T) {
 		ID      [16]byte
 		Flag    *bool
 		Any     any
-		Private struct{ n int }
+		Private struct{ n int } `msgpack:",partial"`
 	}
 	digest := func(v any) string {
 		b, err := Marshal(v)

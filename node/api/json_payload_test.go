@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -17,6 +18,43 @@ type parcel struct {
 	Weight float32 `json:"weight"`
 	Note   string  `json:"note,omitempty"`
 }
+
+func TestAQueueCanChangeToWrappedPayloadsAndBackWhileTasksWait(t *testing.T) {
+	type sale struct {
+		Price euros
+		Photo []byte `json:"photo"`
+		At    time.Time
+		Extra any
+	}
+	want := sale{1200, []byte("abcd"), time.Unix(60, 0).In(time.FixedZone("", 49500)), int64(1<<53 + 1)}
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, _ client) {
+		plain, err := workqueue.Open[sale](n, "q", workqueue.Config{})
+		require.NoError(t, err)
+		wrapped, err := workqueue.Open[api.JSON[sale]](n, "q", workqueue.Config{})
+		require.NoError(t, err)
+
+		_, err = plain.Submit(t.Context(), want)
+		require.NoError(t, err)
+		for range 2 {
+			_, err = wrapped.Submit(t.Context(), api.JSON[sale]{Value: want})
+			require.NoError(t, err)
+		}
+		for range 2 {
+			r, err := wrapped.Reserve(t.Context(), time.Minute)
+			require.NoError(t, err)
+			require.Equal(t, want, r.Payload.Value)
+		}
+		r, err := plain.Reserve(t.Context(), time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, want, r.Payload)
+	})
+}
+
+// euros is cents in Go.
+type euros cents
+
+func (e euros) MarshalJSON() ([]byte, error)  { return json.Marshal(float64(e) / 100) }
+func (e *euros) UnmarshalJSON(b []byte) error { return (*cents)(e).UnmarshalJSON(b) }
 
 func TestWrappedPayloadsFollowEncodingJSON(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {

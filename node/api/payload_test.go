@@ -102,12 +102,12 @@ func requireReadLikeJSON[T any](t *testing.T, n *node.Node, c client, doc string
 func TestGoReadsJSONAsEncodingJSONDoes(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
 		for _, doc := range []string{
-			`{"Prices":[20]}`, `{"Policy":{"Delay":1}}`, `{"Secret":"s","user_id":1}`, `{"image":"abcd"}`, `{"Exact":1.000000000000000001}`,
+			`{"prices":[20]}`, `{"Policy":{"Delay":1}}`, `{"image":"abcd"}`, `{"Exact":1.000000000000000001}`,
 			`{"Extra":[1.5,{"a":null}]}`, `{"due":"2030-01-02T15:04:05+02:00"}`, `{"user_id":1,"user_id":2}`, ` null `,
 		} {
 			requireReadLikeJSON[invoice](t, n, c, doc)
 		}
-		requireReadLikeJSON[cents](t, n, c, `20`)
+		requireReadLikeJSON[cents](t, n, c, `20.5`)
 		requireReadLikeJSON[*retryPolicy](t, n, c, `{}`)
 		requireReadLikeJSON[netip.Addr](t, n, c, `"2001:db8::1234:5"`)
 		requireReadLikeJSON[json.RawMessage](t, n, c, `{"b": 1.50, "a": 2}`)
@@ -118,9 +118,10 @@ func TestGoNamesAndTaggedValuesAreReadBesideJSON(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
 		got, err := readAs[map[int][]invoice](t, n, c, `{"5":[{"User":7.0,"prices":[20],"Exact":0.10,"Due":{"$time":"1970-01-01T00:01:00Z"},"Blob":"a b"}]}`)
 		require.NoError(t, err)
-		require.Equal(t, map[int][]invoice{5: {{User: 7, Prices: []cents{2000}, Exact: "0.10", Due: time.Unix(60, 0), Blob: []byte("a b")}}}, got)
+		require.Equal(t, map[int][]invoice{5: {{User: 7, Prices: []cents{2000}, Exact: "0.10", Due: time.Unix(60, 0).UTC(), Blob: []byte("a b")}}}, got)
 		for doc, problem := range map[string]string{
 			`{"usr":1}`: `no field "usr"`, `{"prices":[1,-77]}`: "prices: element 1: ", `{"addr":"7777"}`: "addr: this string", `{"user_id":77.5}`: "user_id: ", `[]`: "this array",
+			`{"Prices":[77]}`: "Prices: element 0: malformed bytes: it reads both", `{"Secret":"77","user_id":1}`: `no field "Secret"`,
 		} {
 			_, err := readAs[invoice](t, n, c, doc)
 			require.ErrorContains(t, err, problem)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
@@ -25,13 +26,14 @@ const (
 	transient  failureKind = iota // another attempt may succeed
 	permanent                     // the step returned Fail or Dead
 	unstorable                    // the call succeeded, but its state cannot be stored
+	lacksField                    // the call succeeded, but its state would lose a field that this worker lacks
 	overloaded                    // the call was refused at a limit, and does not count
 	snoozed                       // the step asks to be called again, which does not count either
 )
 
 // call makes one attempt of a step and returns the encoded state. The attempt has its own goroutine,
 // so that runtime.Goexit fails it as a panic does.
-func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded []byte, f *failure) {
+func call[T any](ctx context.Context, step Step[T], c Call, state *T, cluster wire.Version) (encoded []byte, f *failure) {
 	fn := step.Do
 	if c.Undo {
 		fn = step.Undo
@@ -53,7 +55,7 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded [
 		err := fn(ctx, c, state)
 		if err != nil {
 			f = failureOf(ctx, err)
-		} else if encoded, err = encodeState(state); err != nil {
+		} else if encoded, err = encodeState(state, cluster); err != nil {
 			f = &failure{kind: unstorable, text: err.Error()}
 		}
 	}()

@@ -3,15 +3,14 @@ package saga_test
 import (
 	"context"
 	"crypto/rand"
-	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -85,30 +84,62 @@ func TestARollbackBlocksOnlyRunsThatStillNeedTheRemovedStep(t *testing.T) {
 	}
 }
 
-func TestAWorkerWarnsBeforeItErasesAField(t *testing.T) {
-	type line struct{ Item, Coupon string }
-	type newOrder struct{ Lines []line }
-	type oldOrder struct{ Lines []struct{ Item string } }
+// One deploy gives the lines of an order a coupon.
+type (
+	couponLine struct {
+		Item, Coupon string
+		Reserved     bool
+	}
+	plainLine struct {
+		Item     string
+		Reserved bool
+	}
+	orderOf[Line any] struct {
+		Lines []Line
+		Paid  bool
+	}
+)
 
-	synctest.Test(t, func(t *testing.T) {
-		var log logtest.Buffer
-		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })).Node(0)
-		newer := open(t, n, saga.Step[newOrder]{Name: "a", Do: nothing[newOrder]})
-		serve(t, n, saga.Step[oldOrder]{Name: "a", Do: nothing[oldOrder]})
+func TestAnOlderWorkerKeepsTheFieldsThatItLacks(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		newer := open(t, n, saga.Step[orderOf[couponLine]]{Name: "a", Do: nothing[orderOf[couponLine]]})
+		serve(t, n, saga.Step[orderOf[plainLine]]{Name: "a", Do: func(_ context.Context, _ saga.Call, o *orderOf[plainLine]) error {
+			o.Lines, o.Paid = o.Lines[1:], true
+			return nil
+		}})
 
-		execute(t, newer, "unset", newOrder{[]line{{Item: "mug"}}})
-		require.Zero(t, log.Count("erased"))
+		run := execute(t, newer, "o1", orderOf[couponLine]{Lines: []couponLine{{Item: "mug", Coupon: "A"}, {Item: "cup", Coupon: "B"}}})
+		require.Equal(t, orderOf[couponLine]{[]couponLine{{Item: "cup", Coupon: "B"}}, true}, run.State)
+	})
+}
 
-		order := newOrder{[]line{{"mug", "SPRING"}}}
-		execute(t, newer, "o1", order)
-		execute(t, newer, "o2", order)
-		require.Equal(t, 1, log.Count("erased"))
-		require.Contains(t, log.String(), "saga=orders run=o1 step=a fields=Lines.Coupon others=0")
+func TestAStepThatWouldLoseAFieldOfAnElementIsLeftToAWorkerThatHasIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		var calls atomic.Int32
+		older := open(t, n, saga.Step[orderOf[plainLine]]{Name: "a", Do: func(_ context.Context, _ saga.Call, o *orderOf[plainLine]) error {
+			calls.Add(1)
+			o.Lines[0].Reserved = true
+			return nil
+		}})
+		newer := open(t, n, saga.Step[orderOf[couponLine]]{Name: "a", Do: func(_ context.Context, _ saga.Call, o *orderOf[couponLine]) error {
+			o.Lines[0].Reserved = true
+			return nil
+		}})
 
-		time.Sleep(time.Minute)
-		execute(t, newer, "o3", order)
-		require.Contains(t, log.String(), "run=o3 step=a fields=Lines.Coupon others=1")
-		require.NotContains(t, log.String(), "SPRING")
+		require.NoError(t, newer.Start(t.Context(), "o1", orderOf[couponLine]{Lines: []couponLine{{Item: "mug", Coupon: "SPRING"}}}))
+		require.NoError(t, newer.Start(t.Context(), "unset", orderOf[couponLine]{Lines: []couponLine{{Item: "mug"}}}))
+		handleFor(t, older, time.Minute)
+		run, err := newer.Get(t.Context(), "o1")
+		require.NoError(t, err)
+		require.Contains(t, run.Err, `waiting for a worker whose state has the field "Lines.Coupon"`)
+		require.Len(t, unfinished(t, newer), 1)
+		require.EqualValues(t, 2, calls.Load(), "one for each run")
+
+		handleFor(t, newer, 10*time.Second)
+		run, err = newer.Get(t.Context(), "o1")
+		require.NoError(t, err)
+		require.Equal(t, saga.Done, run.Status)
+		require.Equal(t, []couponLine{{"mug", "SPRING", true}}, run.State.Lines)
 	})
 }
 
@@ -164,7 +195,7 @@ func TestAWorkerThatLacksAStepAndItsFieldTakesTheRunOnlyAfterStuckAfter(t *testi
 
 				want := discountedOrder{Price: 100, Charged: 70, Discount: 30}
 				if c.rolledBack {
-					want = discountedOrder{Price: 100, Charged: 100}
+					want = discountedOrder{Price: 100, Charged: 100, Discount: 30}
 					handleFor(t, older, 30*time.Second)
 				} else {
 					handleFor(t, newer, 5*time.Second)

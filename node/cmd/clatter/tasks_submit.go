@@ -99,13 +99,14 @@ func tasksSubmitCommand(a *app) *cobra.Command {
 		options      submitFlags
 		file         string
 		create, wait bool
+		printed      bool
 	)
 
 	cmd := &cobra.Command{
 		Use: "submit QUEUE [JSON]", Short: "Submit a task and print its ID",
 		Long: `Submit a task and print its ID. Without JSON, or with "-", the payload is read from
-standard input. Its keys are the names of the Go fields, or their json or msgpack tags.
-Write a time.Time as "2030-01-02T15:04:05Z" and binary data as {"$binary": "BASE64"}.
+standard input. A Go worker reads it with encoding/json, as one from the API. To submit a
+Go payload in the form that 'clatter tasks show' prints, add --msgpack.
 A task with an unknown key or a value of the wrong type does not run: it waits, and
 --wait and 'clatter tasks show' name the field.`,
 		Example: `  clatter tasks submit mail '{"To": "ops@example.com"}' --delay 10m`,
@@ -129,7 +130,11 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 
 			return a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, _ []string) error {
 				submitting, cancel := a.bounded(ctx)
-				id, err := in.Submit(submitting, args[0], payload, create, opts...)
+				submit := in.Submit
+				if printed {
+					submit = in.SubmitPrinted
+				}
+				id, err := submit(submitting, args[0], payload, create, opts...)
 				cancel()
 				if err == nil {
 					inside.Audit(ctx, a.node, audit.Submit, args[0])
@@ -153,6 +158,7 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 	flags := cmd.Flags()
 	options.add(flags)
 	flags.StringVarP(&file, "file", "f", "", "read the payload from this `file`")
+	flags.BoolVar(&printed, "msgpack", false, "read the payload as 'tasks show' prints one from Go, and store it as msgpack")
 	flags.BoolVar(&create, "create", false, "create the queue if it does not exist")
 	flags.BoolVar(&wait, "wait", false, "wait for the task and show it; exit with 1 if it is dead or cancelled, and with 3 after a --timeout that you set")
 	cmd.MarkFlagsMutuallyExclusive("delay", "at")

@@ -23,13 +23,29 @@ func (in *Inspector) withExisting(ctx context.Context, queue string, f func(*wor
 	})
 }
 
-// Submit submits a payload given as JSON; see [FromJSON]. Only with create may the queue be new.
+// Submit submits a payload given as JSON. Only with create may the queue be new.
 // With [workqueue.ErrDuplicate] the ID is that of the earlier task.
 func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
-	encoded, err := encodePayload(payload)
+	encoded, err := in.encodePayload(ctx, payload)
 	if err != nil {
 		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
 	}
+	return in.submit(ctx, queue, encoded, create, opts)
+}
+
+// SubmitPrinted is [Inspector.Submit] for a payload in the form of [ToJSON].
+func (in *Inspector) SubmitPrinted(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
+	doc, err := CheckPrinted(payload)
+	if err == nil {
+		payload, err = wire.ConvertPrinted(doc, true, in.clusterVersion(ctx))
+	}
+	if err != nil {
+		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
+	}
+	return in.submit(ctx, queue, payload, create, opts)
+}
+
+func (in *Inspector) submit(ctx context.Context, queue string, encoded []byte, create bool, opts []workqueue.TaskOption) (_ string, err error) {
 	var id workqueue.TaskID
 	submit := func(q *workqueue.Queue[rawPayload]) (err error) {
 		id, err = q.Submit(ctx, encoded, opts...)

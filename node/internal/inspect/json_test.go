@@ -43,7 +43,7 @@ func TestAPayloadSurvivesJSON(t *testing.T) {
 		`"Single":{"$float32":0.1},"Bytes":{"$binary":"AP8="},"Addr":{"$binary":"fwAAAQ=="},"At":{"$time":"2030-01-01T00:00:00.000000005Z"},`+
 		`"ByID":{"$map":[[7,"x"]]},"Clash":{"$map":[["$time",1]]},"List":[true],"None":null}`, string(doc))
 
-	data, err = FromJSON(append([]byte("\ufeff"), doc...))
+	data, err = fromJSON(append([]byte("\ufeff"), doc...))
 	require.NoError(t, err)
 	var got everything
 	require.NoError(t, wire.Unmarshal(data, &got))
@@ -67,7 +67,7 @@ func TestBadJSONNamesItsFault(t *testing.T) {
 		`{"$msgpack":"kw=="}`:      "malformed",
 		strings.Repeat("[", 10000): "nests",
 	} {
-		_, err := FromJSON([]byte(doc))
+		_, err := fromJSON([]byte(doc))
 		require.ErrorIs(t, err, consensus.ErrInvalid, "%.20q", doc)
 		require.ErrorContains(t, err, want, "%.20q", doc)
 	}
@@ -84,9 +84,18 @@ func FuzzToJSON(f *testing.F) {
 		doc := ToJSON(data)
 		require.Equal(t, len(data) > 0, json.Valid(doc), "%s", doc)
 		if wire.Check(data, wire.MaxElements) == nil {
-			again, err := FromJSON(doc)
+			again, err := fromJSON(doc)
 			require.NoError(t, err)
 			require.Equal(t, string(doc), string(ToJSON(again)))
 		}
 	})
+}
+
+func fromJSON(doc []byte) ([]byte, error) {
+	doc, err := CheckPrinted(doc)
+	if err != nil {
+		return nil, err
+	}
+	b, _, err := wire.ConvertJSON(doc)
+	return b, err
 }

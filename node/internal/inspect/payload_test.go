@@ -34,7 +34,7 @@ type taggedOrder struct {
 }
 
 func decodeOrder(t *testing.T, doc string) (o taggedOrder, err error) {
-	b, err := inspect.FromJSON([]byte(doc))
+	b, _, err := wire.ConvertJSON([]byte(doc))
 	require.NoError(t, err)
 	err = wire.UnmarshalPayload(wire.MarkJSON(b), &o)
 	return o, err

@@ -77,7 +77,7 @@ await show(() => client.work('q', console.log, { max_hung: -1 }));`,
 	})
 }
 
-func TestNodeWarnsOnceOfUnknownOptionsWithoutTheirValues(t *testing.T) {
+func TestNodeReportsUnknownOptionsWithoutTheirValues(t *testing.T) {
 	t.Parallel()
 	_, next := launch(t, languages[1].program(t, `
 import { Client } from './clatter.mjs';
@@ -91,7 +91,7 @@ new Client(agents, 'secret');
 
 const client = new Client(agents, Object.create({ log }));
 client.close();
-for (const options of [{ timeout_ms: 1, maxHung: 0 }, { timeout: 1 }, { timeout: 2 }, 5]) await client.work('q', () => {}, options);
+for (const options of [{ timeout_ms: 1, maxHung: 0 }, { timeout: 1 }, 5]) await client.work('q', () => {}, options).catch((error) => console.log(String(error)));
 
 let lines = 0;
 for (let i = 0; i < 1000; i++) new Client(agents, { log: () => lines++, [i]: 1 });
@@ -102,8 +102,8 @@ console.log(lines < 100 ? 'limited' : 'flooded');`, nil))
 		`own: new Client ignores "ttl_ms"`,
 		`clatter: new Client ignores "%s\n": its options are token, tls, ttlMs, log`,
 		`clatter: new Client ignores its options: pass an object with any of token, tls, ttlMs, log`,
-		`own: work ignores "timeout"`,
-		`own: work ignores its options`,
+		`TypeError: work does not understand "timeout": its options are timeoutMs, maxHung`,
+		`TypeError: work does not understand its options: pass an object with any of timeoutMs, maxHung`,
 		`limited`,
 	} {
 		require.Equal(t, want, next())

@@ -1,0 +1,40 @@
+package clients
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNodeChangesNoValueInSilence(t *testing.T) {
+	t.Parallel()
+	_, next := languages[1].script(t, startAgent(t), `
+const show = (run) => Promise.resolve().then(run).then(console.log, (error) => console.log(error.name));
+for (const value of [new Set([1]), [new Map()], { a: NaN }, -Infinity, new Date('never'), { cause: new Error('x') }]) {
+  await show(() => client.submit('refused', value));
+}
+
+await client.submit('q', { at: new Date(0), link: new URL('http://a/'), bytes: Buffer.from('a'), empty: new (class {})(), skipped: undefined });
+const payloadJson = '{"id":1234567890123456789,"ids":[-9007199254740993],"text":"\\\\\\" 1234567890123456789","round":100000000000000000000,"mass":5.9e24}';
+await client.call('SubmitTask', { queue: 'q', payloadJson });
+await client.call('SubmitTask', { queue: 'q', payloadJson: '1234567890123456789' });
+let count = 0;
+await client.work('q', async (task) => {
+  if (++count === 1) return console.log(task.payloadJson);
+  if (count === 3) return show(() => task.payload);
+  const { payload } = task;
+  for (const read of [() => payload.id, () => payload.ids[0], () => JSON.stringify(payload)]) await show(read);
+  payload.id = 'replaced';
+  console.log(payload.id, payload.text, payload.round, payload.mass);
+});`)
+
+	for range 6 {
+		require.Equal(t, "TypeError", next())
+	}
+	for _, want := range []string{
+		`{"at":"1970-01-01T00:00:00.000Z","link":"http://a/","bytes":{"type":"Buffer","data":[97]},"empty":{}}`,
+		"RangeError", "RangeError", "RangeError", `replaced \" 1234567890123456789 100000000000000000000 5.9e+24`, "RangeError",
+	} {
+		require.Equal(t, want, next())
+	}
+}
