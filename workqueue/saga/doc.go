@@ -30,9 +30,9 @@
 // A run keeps the step names, their order, which of them have an Undo, and the Final step that it
 // started with. A worker that lacks a step or an Undo which the run may still need, or that cannot
 // decode its state, leaves the run to other workers and says so in [Run].Err. If none takes it within
-// [Config].StuckAfter, the run is [Stuck]. State is encoded like the payload of a [workqueue.Queue]:
-// unexported fields are dropped, and a worker drops the fields that its type does not have. If it also
-// lacks a step that the run has passed, it first leaves the run to other workers for StuckAfter.
+// [Config].StuckAfter, the run is [Stuck]. State is encoded like the payload of a [workqueue.Queue],
+// and a worker keeps the stored fields that its type does not have. If it lacks such a field and also
+// a step that the run has passed, it first leaves the run to other workers for StuckAfter.
 //
 // A run that has not reached a removed step can still be aborted. A wait that is added to a step also
 // applies to runs under way. If a wait is removed, skip its step in the runs that have it ahead.
