@@ -24,6 +24,13 @@ func TestValuesMeanWhatTheyDidInTheEighthRelease(t *testing.T) {
 	in := filepath.Join(checkout.dir, "internal/released")
 	files := map[string]string{
 		filepath.Join(in, "compare_test.go"): filepath.Join(checkout.dir, "internal/test/upgradetest/testdata/values/compare_test.go"),
+		filepath.Join(in, "old_test.go"): writeFile(t, "old_test.go", `package released
+
+import w "github.com/clatter-go/clatter/internal/released/internal/wire"
+
+func init() {
+	old = codec{w.Marshal, w.Unmarshal, w.UnmarshalPayload, w.Travels, w.Canonical, w.Converted, w.WithoutZeroFields, w.KeepJSON}
+}`),
 	}
 	for _, source := range sources {
 		if !strings.HasSuffix(source, "_test.go") {

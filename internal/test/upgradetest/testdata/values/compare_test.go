@@ -12,13 +12,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	old "github.com/clatter-go/clatter/internal/released/internal/wire"
 	"github.com/clatter-go/clatter/internal/test/kit/valuetest"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
 var seeds = flag.Int("seeds", 1500, "how many random values to compare")
+
+// codec has the functions of the release's package wire.
+type codec struct {
+	Marshal                     func(any) ([]byte, error)
+	Unmarshal, UnmarshalPayload func([]byte, any) error
+	Travels                     func(reflect.Type) error
+	Canonical, Converted        func([]byte) []byte
+	WithoutZeroFields           func([]byte, any) []byte
+	KeepJSON                    func([]byte, int) []byte
+}
+
+// old is set by a file of the overlay.
+var old codec
 
 const refused = "refused"
 
