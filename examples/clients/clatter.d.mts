@@ -92,7 +92,7 @@ export declare class Lease {
     /** @param {string} reason */
     _end(reason: string): void;
 }
-/** One attempt of a task. payloadJson is the exact text, and payload is its parsed form. */
+/** One attempt of a task. payloadJson is the exact text. In payload, reading an integer that a number would round throws. */
 export declare class Task extends Lease {
     taskId: string;
     attempt: number;

@@ -25,14 +25,15 @@ func TestATimeKeepsItsOffsetInEveryPlace(t *testing.T) {
 		for _, mode := range []workqueue.Mode{workqueue.Durable, workqueue.Volatile} {
 			q, err := workqueue.Open[time.Time](n, mode.String(), workqueue.Config{Mode: mode})
 			require.NoError(t, err)
-			go q.Handle(ctx, func(_ context.Context, task *workqueue.Task[time.Time]) error {
+			handler := func(_ context.Context, task *workqueue.Task[time.Time]) error {
 				var resumed time.Time
 				if found, err := task.Resume(&resumed); found || err != nil {
 					return task.SetResult(resumed)
 				}
 				_ = task.Checkpoint(task.Payload)
 				return workqueue.Snooze(time.Second)
-			}, workqueue.Workers{})
+			}
+			go func() { _ = q.Handle(ctx, handler, workqueue.Workers{}) }()
 
 			id, err := q.Submit(ctx, justAfterMidnight)
 			require.NoError(t, err)
