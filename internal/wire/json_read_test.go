@@ -103,7 +103,8 @@ func TestAPrintedValueFromAnOperatorHasOnlyGosMeaning(t *testing.T) {
 		{doc: `{"Price":1250,"Admin":true,"Photo":"abcd"}`, want: sale{Price: 1250, Admin: true, Photo: []byte("abcd")}},
 		{`{"price":12}`, sale{}, "it needs Go's names and values"},
 		{doc: `{"user_id":7,"At":{"$time":"2001-09-09T01:47:40.000000005+00:01"}}`, want: mail{UserID: 7, At: inZone(60)}},
-		{`{"UserId":7}`, mail{}, `no field "UserId"`},
+		{doc: `{"UserId":7}`, want: sale{UserID: 7}},
+		{`{"UsrID":7}`, mail{}, `no field "UsrID"`},
 	} {
 		for isPayload, decode := range map[bool]func([]byte, any) error{true: UnmarshalPayload, false: UnmarshalValue} {
 			b, err := ConvertPrinted([]byte(c.doc), isPayload, Newest)

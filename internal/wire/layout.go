@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
 )
 
 var timeType = reflect.TypeFor[time.Time]()
@@ -23,7 +25,7 @@ type layout struct {
 	asArray    bool              // the struct is a list of its fields
 	mandatory  bool              // a field is never omitted
 
-	notes []string // see names.go
+	notes, notedKeys []string // see names.go
 }
 
 // field is a field of a struct, or of one that it embeds.
@@ -31,9 +33,11 @@ type field struct {
 	reflect.StructField
 	layout *layout
 	key    string // encoded
+	scope  scope  // of the notes in its value
 	number int    // among the keys of its struct
 
 	omitted   bool // if it is empty, or behind a nil pointer
+	raw       bool // it is a msgpack.RawMessage, whose notes are its own
 	outermost bool // it holds the program's value in a record of this module; see [ErrOtherType]
 }
 
@@ -76,8 +80,8 @@ func (seen layoutBuilder) addFields(l *layout, t reflect.Type) {
 	l.byKey, l.erased = map[string]*field{}, map[string]bool{}
 	add := func(f reflect.StructField) *field {
 		added := &field{
-			StructField: f, layout: seen.of(f.Type), key: string(appendString(nil, name(f))), number: len(l.byKey),
-			omitted: isOmitted(t, f), outermost: hasOption(f, "outermost"),
+			StructField: f, layout: seen.of(f.Type), key: string(appendString(nil, name(f))), scope: scope(name(f)), number: len(l.byKey),
+			omitted: isOmitted(t, f), raw: f.Type == reflect.TypeFor[msgpack.RawMessage](), outermost: hasOption(f, "outermost"),
 		}
 		for _, key := range append(aliases(f), name(f)) {
 			if l.byKey[key] == nil {
@@ -139,6 +143,17 @@ func (l *layout) field(key []byte, i int) *field {
 		return l.fields[i]
 	}
 	return l.byKey[string(content(key))]
+}
+
+// under returns the layout of the value under an encoded key of a struct or a map.
+func (l *layout) under(key []byte) *layout {
+	if !l.isStruct() {
+		return l.item(0)
+	}
+	if f := l.field(key, 0); f != nil {
+		return f.layout
+	}
+	return nil
 }
 
 // takeKey steps over the key of a struct, and returns it with its field, or nil; see [layout.field].

@@ -139,7 +139,7 @@ func (a *annotation) apply(b []byte, room int) ([]byte, error) {
 	edits := make([]edit, 0, 4)
 	for _, s := range a.structs {
 		if room -= 2 * len(s.notes); room < 0 {
-			return nil, fmt.Errorf("msgpack: %d elements over the limit: %w", -room, ErrTooLarge)
+			return nil, fmt.Errorf("with its zones and tags it has more than %d elements: %w", MaxElements, ErrTooLarge)
 		}
 		head, values := (&cursor{rest: b[s.offset:]}).next()
 		edits = append(edits, edit{s.offset, s.offset + len(head), notedHead(values/2, s.notes)})

@@ -3,8 +3,11 @@ package wire
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
+
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
 // RewriteError says that a program has changed or moved a part of a value, and that it is uncertain where a field of
@@ -14,7 +17,7 @@ type RewriteError struct {
 }
 
 func (e *RewriteError) Error() string {
-	return fmt.Sprintf("an element was changed or moved that has the field %s, which this program's type lacks, so that "+
+	return fmt.Sprintf("an element was changed, moved or replaced that has the field %s, which this program's type lacks, so that "+
 		`field would be lost: use a type that has it, or declare it with msgpack:"-" to erase it`, quoteKey(e.Field))
 }
 
@@ -42,11 +45,12 @@ func KeepUnknown(stored, next []byte, t reflect.Type, limit int) ([]byte, error)
 	}
 	now := translate(after, nil, forZones)
 
-	m := merger{identities: was.identities, zoneAt: map[*byte]zone{}, firstStruct: -1, removed: map[string]*removal{}}
+	m := merger{identities: was.identities, zoneAt: map[*byte]zone{}, firstStruct: -1}
+	m.displaced, m.removed = map[string]*departure{}, map[*layout]*departure{}
 	m.locateZones(was)
 	m.locateZones(now)
-	m.merge(versions{was.body, seen, now.body}, l, 0, "")
-	m.refuseMoves(seen, next)
+	m.merge(versions{was.body, seen, now.body}, l, "", "")
+	m.refuseMoves(seen, next, l)
 	switch {
 	case m.uncertain != "":
 		return nil, &RewriteError{Field: m.uncertain}
@@ -84,13 +88,23 @@ type merger struct {
 	zones       zones
 	firstStruct int // the offset of one that was merged, or -1
 
-	removed   map[string]*removal // by what the program has seen of a struct
-	uncertain string              // a field
+	displaced map[string]*departure  // structs that were changed or removed, by what the program has seen of them
+	removed   map[*layout]*departure // by their type
+	uncertain string                 // a field
 }
 
-type removal struct {
+// departure counts structs that are not where they were. Structs of their kind that appear add to it too.
+type departure struct {
 	count int
-	field string // that has gone with it, if any
+	field string // with unknown data in one of them, if any
+}
+
+func depart[K comparable](all map[K]*departure, kind K, field string) {
+	if all[kind] == nil {
+		all[kind] = &departure{}
+	}
+	all[kind].count++
+	all[kind].field = max(all[kind].field, field)
 }
 
 func (m *merger) locateZones(t translation) {
@@ -136,7 +150,7 @@ func (m *merger) result(limit int) ([]byte, error) {
 }
 
 // merge appends the next version of a part. prefix begins the names of its fields.
-func (m *merger) merge(v versions, l *layout, at path, prefix string) {
+func (m *merger) merge(v versions, l *layout, at scope, prefix string) {
 	switch {
 	case v.stored == nil || v.seen == nil || !hasUnknownField(v.stored, l):
 		m.copy(v.next)
@@ -152,8 +166,13 @@ func (m *merger) merge(v versions, l *layout, at path, prefix string) {
 	}
 }
 
-func (m *merger) mergeStruct(v versions, l *layout, at path, prefix string) {
+func (m *merger) mergeStruct(v versions, l *layout, at scope, prefix string) {
+	if seen := Canonical(v.seen); !bytes.Equal(seen, Canonical(v.next)) {
+		depart(m.displaced, string(seen), unknownData(v.stored, l, prefix))
+	}
+
 	stored, seen, next := byField(v.stored, l), byField(v.seen, l), byField(v.next, l)
+	entries := elementsOf(v.next, isMap)
 	var notes []string
 	var kept [][]byte
 	for entry := range slices.Chunk(elementsOf(v.stored, isMap), 2) {
@@ -165,28 +184,42 @@ func (m *merger) mergeStruct(v versions, l *layout, at path, prefix string) {
 				notes = append(notes, noteOfName(key.key, id))
 				delete(m.identities, key)
 			}
+
 		case f == nil || next[f] != nil:
-		case seen[f] != nil:
-			m.remove(versions{stored: entry[1], seen: seen[f]}, f.layout, prefix+name(f.StructField)+".")
-		case f.omitted && hasUnknownField(entry[1], f.layout): // only its unknown fields are not empty
-			kept = append(kept, entry...)
+
+		case f.omitted && f.Type.Kind() == reflect.Struct && hasUnknownField(entry[1], f.layout): // only its known fields are empty
+			empty := []byte{msgpcode.FixedMapLow}
+			entries = append(entries, entry[0], empty)
+			if seen[f] == nil {
+				seen[f] = empty
+			}
+
+		default:
+			m.remove(versions{stored: entry[1], seen: seen[f]}, f.layout, prefix+string(f.scope)+".")
 		}
 	}
 
 	if m.firstStruct < 0 {
 		m.firstStruct = len(m.out)
 	}
-	entries := elementsOf(v.next, isMap)
 	m.out = append(m.out, notedHead((len(entries)+len(kept))/2, notes)...)
 	for entry := range slices.Chunk(entries, 2) {
 		m.copy(entry[0])
 		if f := l.field(entry[0], 0); f != nil {
-			m.merge(versions{stored[f], seen[f], entry[1]}, f.layout, at.to(f.number), prefix+name(f.StructField)+".")
+			m.merge(versions{stored[f], seen[f], entry[1]}, f.layout, f.scope, prefix+string(f.scope)+".")
 		} else {
 			m.copy(entry[1])
 		}
 	}
 	m.copy(kept...)
+}
+
+// unknownData returns the path of a field of b that l lacks and that is not zero, or "".
+func unknownData(b []byte, l *layout, prefix string) string {
+	if field := firstUnknownData(b, l); field != "" {
+		return prefix + field
+	}
+	return ""
 }
 
 func byField(b []byte, l *layout) map[*field][]byte {
@@ -205,7 +238,7 @@ func byKey(b []byte) map[string][]byte {
 	return values
 }
 
-func (m *merger) mergeMap(v versions, l *layout, at path, prefix string) {
+func (m *merger) mergeMap(v versions, l *layout, at scope, prefix string) {
 	stored, seen, entries := byKey(v.stored), byKey(v.seen), elementsOf(v.next, isMap)
 	m.out = appendMapHead(m.out, len(entries)/2)
 	for entry := range slices.Chunk(entries, 2) {
@@ -220,7 +253,7 @@ func (m *merger) mergeMap(v versions, l *layout, at path, prefix string) {
 	}
 }
 
-func (m *merger) mergeList(v versions, l *layout, at path, prefix string) {
+func (m *merger) mergeList(v versions, l *layout, at scope, prefix string) {
 	stored, seen, next := elementsOf(v.stored, isArray), elementsOf(v.seen, isArray), elementsOf(v.next, isArray)
 	seen = seen[:min(len(seen), len(stored))]
 
@@ -237,7 +270,7 @@ func (m *merger) mergeList(v versions, l *layout, at path, prefix string) {
 	m.out = append(m.out, head...)
 	for i, j := range origins {
 		if j >= 0 && j < len(seen) {
-			m.merge(versions{stored[j], seen[j], next[i]}, l.item(i), at.toItem(l, i), prefix)
+			m.merge(versions{stored[j], seen[j], next[i]}, l.item(i), at.ofItem(l, i), prefix)
 		} else {
 			m.copy(next[i])
 		}
@@ -292,16 +325,15 @@ func (m *merger) refuse(field string) {
 // remove records the structs of a part that the program has taken from its place.
 func (m *merger) remove(v versions, l *layout, prefix string) {
 	switch {
-	case l == nil || v.seen == nil:
+	case l == nil || v.stored == nil || v.seen == nil || !isContainer(v.seen[0]):
 
 	case l.isStruct():
-		key := string(Canonical(v.seen))
-		if m.removed[key] == nil {
-			m.removed[key] = &removal{}
-		}
-		m.removed[key].count++
-		if field := firstUnknownData(v.stored, l); field != "" {
-			m.removed[key].field = prefix + field
+		field := unknownData(v.stored, l, prefix)
+		depart(m.displaced, string(Canonical(v.seen)), field)
+		depart(m.removed, l, field)
+		stored, seen := byField(v.stored, l), byField(v.seen, l)
+		for _, f := range l.fields {
+			m.remove(versions{stored: stored[f], seen: seen[f]}, f.layout, prefix+string(f.scope)+".")
 		}
 
 	case l.kind == reflect.Map:
@@ -318,28 +350,37 @@ func (m *merger) remove(v versions, l *layout, prefix string) {
 	}
 }
 
-// refuseMoves refuses the removal of a struct with unknown data if an equal one has appeared elsewhere.
-func (m *merger) refuseMoves(seen, next []byte) {
-	if len(m.removed) == 0 {
-		return
-	}
-	m.countRemoved(&cursor{rest: Canonical(seen)}, -1)
-	m.countRemoved(&cursor{rest: Canonical(next)}, 1)
-	for _, r := range m.removed {
-		if r.field != "" && r.count > 0 {
-			m.refuse(r.field)
+// refuseMoves refuses a rewrite in which a struct with unknown data may have moved: it has left its place and an equal
+// one has appeared elsewhere, or it was removed and any of its type has appeared.
+func (m *merger) refuseMoves(seen, next []byte, l *layout) {
+	m.countStructs(&cursor{rest: Canonical(seen)}, l, -1)
+	m.countStructs(&cursor{rest: Canonical(next)}, l, 1)
+	for _, d := range slices.Concat(slices.Collect(maps.Values(m.displaced)), slices.Collect(maps.Values(m.removed))) {
+		if d.field != "" && d.count > 0 {
+			m.refuse(d.field)
 		}
 	}
 }
 
-// countRemoved steps over a value, and adds step for each of its parts that equals a removed struct.
-func (m *merger) countRemoved(c *cursor, step int) {
+// countStructs steps over a value, and adds step to the departures for each struct of their kind.
+func (m *merger) countStructs(c *cursor, l *layout, step int) {
 	from := c.rest
-	_, values := c.next()
-	for range values {
-		m.countRemoved(c, step)
+	head, values := c.next()
+	if isMap(head[0]) {
+		for range values / 2 {
+			m.countStructs(c, l.under(c.take()), step)
+		}
+	} else {
+		for i := range values {
+			m.countStructs(c, l.item(i), step)
+		}
 	}
-	if r := m.removed[string(from[:len(from)-len(c.rest)])]; r != nil {
-		r.count += step
+
+	if l.isStruct() && isContainer(head[0]) {
+		for _, d := range []*departure{m.removed[l], m.displaced[string(from[:len(from)-len(c.rest)])]} {
+			if d != nil {
+				d.count += step
+			}
+		}
 	}
 }

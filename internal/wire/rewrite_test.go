@@ -47,16 +47,19 @@ func TestARewriteKeepsUnknownFieldsOnlyWhereTheyCertainlyBelong(t *testing.T) {
 		"behind pointer": {stored: newCart{Last: &a}, change: func(c *oldCart) { c.Last.N = 7 }, want: newCart{Last: &newLine{7, "a"}}},
 		"entries": {
 			stored: newCart{ByName: map[string]newLine{"a": a, "b": b}},
-			change: func(c *oldCart) { c.ByName = map[string]oldLine{"b": {7}, "c": {8}} },
-			want:   newCart{ByName: map[string]newLine{"b": {7, "b"}, "c": {N: 8}}},
+			change: func(c *oldCart) { c.ByName = map[string]oldLine{"b": {7}} },
+			want:   newCart{ByName: map[string]newLine{"b": {7, "b"}}},
 		},
 
-		"changed":       {stored: lines(a, b), change: func(c *oldCart) { c.Open[0].N = 7 }, refused: "Open.Coupon"},
-		"all changed":   {stored: lines(bare, b), change: func(c *oldCart) { c.Open[0].N, c.Open[1].N = 2, 3 }, refused: "Open.Coupon"},
-		"one of alike":  {stored: lines(a, newLine{1, "c"}), change: func(c *oldCart) { c.Open = c.Open[1:] }, refused: "Open.Coupon"},
-		"moved":         {stored: lines(a, b), change: func(c *oldCart) { c.Open, c.Done = c.Open[1:], c.Open[:1] }, refused: "Open.Coupon"},
-		"all moved":     {stored: lines(a, b), change: func(c *oldCart) { c.Open, c.Done = nil, c.Open }, refused: "Open.Coupon"},
-		"pointer moved": {stored: newCart{Last: &a}, change: func(c *oldCart) { c.Last, c.Done = nil, []oldLine{*c.Last} }, refused: "Last.Coupon"},
+		"changed":           {stored: lines(a, b), change: func(c *oldCart) { c.Open[0].N = 7 }, refused: "Open.Coupon"},
+		"all changed":       {stored: lines(bare, b), change: func(c *oldCart) { c.Open[0].N, c.Open[1].N = 2, 3 }, refused: "Open.Coupon"},
+		"one of alike":      {stored: lines(a, newLine{1, "c"}), change: func(c *oldCart) { c.Open = c.Open[1:] }, refused: "Open.Coupon"},
+		"moved":             {stored: lines(a, b), change: func(c *oldCart) { c.Open, c.Done = c.Open[1:], c.Open[:1] }, refused: "Open.Coupon"},
+		"all moved":         {stored: lines(a, b), change: func(c *oldCart) { c.Open, c.Done = nil, c.Open }, refused: "Open.Coupon"},
+		"pointer moved":     {stored: newCart{Last: &a}, change: func(c *oldCart) { c.Last, c.Done = nil, []oldLine{*c.Last} }, refused: "Last.Coupon"},
+		"swapped":           {stored: newCart{Fixed: [2]newLine{a, b}}, change: func(c *oldCart) { slices.Reverse(c.Fixed[:]) }, refused: "Fixed.Coupon"},
+		"rotated":           {stored: newCart{Last: &a}, change: func(c *oldCart) { c.Fixed[0], c.Last = *c.Last, &oldLine{7} }, refused: "Last.Coupon"},
+		"moved and changed": {stored: lines(a), change: func(c *oldCart) { c.Open, c.Done = nil, []oldLine{{7}} }, refused: "Open.Coupon"},
 		"key changed": {
 			stored:  newCart{ByName: map[string]newLine{"a": a}},
 			change:  func(c *oldCart) { c.ByName = map[string]oldLine{"b": c.ByName["a"]} },
@@ -101,8 +104,8 @@ func TestARewriteKeepsZonesAndErasesWhatItMeansTo(t *testing.T) {
 			Known int `msgpack:",omitempty"`
 		} `msgpack:",omitempty"`
 	}
-	stored := valueBytes(t, newer{inZone(60), inZone(120), "note", "hunter2", "555", options{Added: 1}})
-	kept := rewritten(t, stored, func(o *older) { o.Seen, o.Note = inZone(180), "" })
+	stored := valueBytes(t, newer{inZone(60), inZone(120), "note", "hunter2", "555", options{Known: 2, Added: 1}})
+	kept := rewritten(t, stored, func(o *older) { o.Seen, o.Note, o.Options.Known = inZone(180), "", 0 })
 	var got newer
 	require.NoError(t, UnmarshalValue(kept, &got))
 	require.Equal(t, newer{Banned: inZone(60), Seen: inZone(180), Options: options{Added: 1}}, got)

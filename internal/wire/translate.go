@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // purpose says what a translation does with the notes and the keys of a value.
@@ -12,7 +14,7 @@ type purpose uint8
 
 const (
 	forDecoding  purpose = iota // follows renamed fields, and removes the notes that the decoder would not skip
-	forMatching                 // the same, but follows no renamed field
+	forMatching                 // the same, but only from a Go name
 	forRewriting                // follows renamed fields, and removes all notes but those inside unknown fields
 	forPrinting                 // removes all notes
 	forDigests                  // the same, and gives absent fields their usual keys
@@ -34,12 +36,12 @@ type translation struct {
 }
 
 type fieldKey struct {
-	at  path
+	at  scope
 	key string
 }
 
 type nameAt struct {
-	at   path
+	at   scope
 	note []byte
 }
 
@@ -56,14 +58,14 @@ func translate(p parsed, l *layout, why purpose) translation {
 	if strings.HasPrefix(p.trailer, zonesNote) {
 		t.zones = p.trailer
 	}
-	t.visit(l, 0, true)
+	t.visit(l, "", true)
 	t.body = edited(p.body, 0, len(p.body), t.edits)
 	return t.translation
 }
 
 func (t *translator) offset() int { return len(t.body) - len(t.rest) }
 
-func (t *translator) visit(l *layout, at path, outermost bool) {
+func (t *translator) visit(l *layout, at scope, outermost bool) {
 	from := t.offset()
 	head, values := t.next()
 	if values == 0 {
@@ -72,7 +74,7 @@ func (t *translator) visit(l *layout, at path, outermost bool) {
 	if !isMap(head[0]) {
 		for i := range values {
 			if !t.skipScalar() {
-				t.visit(l.item(i), at.toItem(l, i), outermost && !l.isStruct())
+				t.visit(l.item(i), at.ofItem(l, i), outermost && !l.isStruct())
 			}
 		}
 		return
@@ -94,7 +96,7 @@ func (t *translator) visit(l *layout, at path, outermost bool) {
 // openMap is a struct or a Go map whose entries are being visited.
 type openMap struct {
 	layout    *layout
-	at        path
+	at        scope
 	entries   cursor
 	count     int
 	outermost bool
@@ -144,8 +146,10 @@ func (t *translator) visitEntry(m *openMap) {
 	case f != nil:
 		t.reordered = t.reordered || f.number < m.next || f.number >= len(m.layout.fields)
 		m.shared, m.next = true, f.number+1
-		if !t.skipScalar() {
-			t.visit(f.layout, m.at.to(f.number), f.outermost)
+		if f.raw {
+			t.skip(1)
+		} else if !t.skipScalar() {
+			t.visit(f.layout, f.scope, f.outermost)
 		}
 	case m.layout.isStruct():
 		t.visitUnknown(m, key)
@@ -157,7 +161,7 @@ func (t *translator) visitEntry(m *openMap) {
 // visitUnknown steps over the value of a key that the struct lacks.
 func (t *translator) visitUnknown(m *openMap, key []byte) {
 	erased := m.layout.erased[string(content(key))]
-	if !erased && t.purpose != forMatching && t.followRename(m, key) {
+	if !erased && t.followRename(m, key) {
 		m.shared, t.reordered = true, true
 		return
 	}
@@ -181,7 +185,7 @@ func (t *translator) visitNote(m *openMap, from int, text []byte) {
 	switch {
 	case startsWith(text, zonesNote):
 		m.notes++
-		t.zones, remove = string(text), !skipped
+		t.zones, remove = cmp.Or(t.zones, string(text)), !skipped // a later one is part of a raw message
 
 	case startsWith(text, nameNote):
 		m.notes++
@@ -213,12 +217,12 @@ func (t *translator) followRename(m *openMap, key []byte) bool {
 	if id, noted := t.identities[fieldKey{m.at, string(content(key))}]; noted {
 		f = m.layout.byIdentity[id]
 	}
-	if f == nil || m.has(f) {
+	if f == nil || m.has(f) || (t.purpose == forMatching && !isGoName(content(key))) {
 		return false
 	}
 
 	before, start := *t, t.offset()
-	t.visit(f.layout, m.at.to(f.number), f.outermost)
+	t.visit(f.layout, f.scope, f.outermost)
 	if Unmarshal(edited(t.body, start, t.offset(), t.edits[len(before.edits):]), reflect.New(f.Type).Interface()) != nil {
 		*t = before
 		return false
@@ -227,6 +231,12 @@ func (t *translator) followRename(m *openMap, key []byte) bool {
 	m.filled = append(m.filled, f)
 	t.edits = append(t.edits, edit{start - len(key), start, []byte(f.key)})
 	return true
+}
+
+// isGoName reports whether key can be the name of an exported field. Any other was written for encoding/json.
+func isGoName(key []byte) bool {
+	first, _ := utf8.DecodeRune(key)
+	return unicode.IsUpper(first)
 }
 
 func (t *translator) readNames() {

@@ -37,9 +37,16 @@ func valueTypeOf(t reflect.Type) *valueType {
 // MarshalValue is [MarshalLimit] with the notes of notes.go. It refuses what could not be decoded. The type of v must
 // have passed [Travels].
 func MarshalValue(v any, limit int, cluster Version) ([]byte, error) {
+	if held, isInterface := v.(*any); isInterface && held != nil && *held != nil {
+		v = *held
+		if err := whole(reflect.TypeOf(v)); err != nil {
+			return nil, fmt.Errorf("encode %T: %w", v, err)
+		}
+	}
 	if v == nil {
 		return MarshalLimit(v, limit)
 	}
+
 	w, err := write(v, limit)
 	if err != nil {
 		return nil, err

@@ -336,3 +336,14 @@ func BenchmarkAValueAgainstPlainMsgpack(b *testing.B) {
 		})
 	}
 }
+
+func TestAnInterfaceHasTheRulesOfWhatItHolds(t *testing.T) {
+	type stamped struct {
+		time.Time
+		Name string
+	}
+	_, err := MarshalValue(new(any([]any{stamped{}})), math.MaxInt, Newest)
+	require.ErrorContains(t, err, "what it embeds alone")
+
+	arrives(t, new(any(struct{ N big.Int }{*big.NewInt(7)})), struct{ N big.Int }{*big.NewInt(7)})
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/workqueue"
@@ -89,4 +90,28 @@ func TestWrappedPayloadsFollowEncodingJSON(t *testing.T) {
 		require.NoError(t, r.Ack(ctx))
 		require.Equal(t, doc, c.ok("WaitTask", `{"queue":"q","id":%q}`, id).get("resultJson"))
 	})
+}
+
+func TestAWrappedWorkerDoesNotGuessWhatAGoMapMeans(t *testing.T) {
+	type sale struct{ Price euros }
+	type user struct {
+		Admin bool `json:"-"`
+	}
+	stored := func(v any) []byte {
+		b, err := wire.Marshal(v)
+		require.NoError(t, err)
+		return b
+	}
+	var got api.JSON[sale]
+	require.NoError(t, wire.UnmarshalPayload(stored(map[string]int{"price": 12}), &got))
+	require.EqualValues(t, 1200, got.Value.Price)
+	require.ErrorContains(t, wire.UnmarshalPayload(stored(map[string]int{"Price": 12}), &got), "written without api.JSON")
+
+	type tagged struct {
+		Price euros `json:"price"`
+	}
+	var waiting api.JSON[tagged]
+	require.NoError(t, wire.UnmarshalPayload(stored(tagged{1250}), &waiting))
+	require.EqualValues(t, 1250, waiting.Value.Price)
+	require.ErrorContains(t, wire.UnmarshalPayload(stored(map[string]bool{"Admin": true}), new(api.JSON[user])), "unknown field")
 }

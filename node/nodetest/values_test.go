@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -131,5 +132,34 @@ func TestTheResultOfAFunctionOfAnotherTypeIsNotReplayed(t *testing.T) {
 		_, replayed, err := once.Do(t.Context(), n, "order", func(context.Context, lock.Token) (*parcel, error) { return &parcel{}, nil })
 		require.ErrorIs(t, err, once.ErrKeyReused)
 		require.False(t, replayed)
+	})
+}
+
+func TestTheClientOfASiteLearnsThatItWasFinalized(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, w := t.Context(), nodetest.NewWAN(t)
+		far, near := w.Cluster(1, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })), w.Cluster(1)
+		for name, c := range map[string]*nodetest.Cluster{"far": far, "near": near} {
+			cfg := site.Config{Site: name, Secret: "ZK3QW7RT5YU2IO6PAS4DFGHJKL", Listen: c.GatewayAddr(0), Export: site.Export{Write: []string{site.All}}}
+			if c == near {
+				cfg.Join = []string{far.GatewayAddr(0)}
+			}
+			go func() { _ = site.Serve(ctx, c.Node(0), cfg) }()
+		}
+		sites := site.Open(near.Node(0))
+		defer sites.Close()
+		m := kv.MapOf[time.Time](sites.At("far").KV(""))
+		stored := func() time.Time {
+			_, err := m.Put(ctx, "k", justAfterMidnight)
+			require.NoError(t, err)
+			got, _, err := m.Get(ctx, "k")
+			require.NoError(t, err)
+			return got
+		}
+
+		require.Equal(t, justAfterMidnight.Local(), stored())
+		require.NoError(t, far.Node(0).Admin().Finalize(ctx))
+		time.Sleep(15 * time.Second)
+		require.Equal(t, justAfterMidnight, stored())
 	})
 }

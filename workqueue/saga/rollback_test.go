@@ -143,6 +143,29 @@ func TestAStepThatWouldLoseAFieldOfAnElementIsLeftToAWorkerThatHasIt(t *testing.
 	})
 }
 
+func TestAStepThatWouldLoseAFieldIsNeitherUndoneNorKeptFromBeingUndone(t *testing.T) {
+	for attempts, want := range map[int]saga.Status{1: saga.Stuck, 3: saga.Undone} {
+		inBubble(t, func(t *testing.T, n *node.Node) {
+			reserve := func(_ context.Context, _ saga.Call, o *orderOf[plainLine]) error {
+				o.Lines[0].Reserved = true
+				return nil
+			}
+			older := open(t, n, saga.Step[orderOf[plainLine]]{Name: "a", Attempts: attempts, Do: reserve, Undo: nothing[orderOf[plainLine]]})
+			newer := open(t, n, saga.Step[orderOf[couponLine]]{Name: "a", Do: nothing[orderOf[couponLine]], Undo: nothing[orderOf[couponLine]]})
+			require.NoError(t, newer.Start(t.Context(), "o1", orderOf[couponLine]{Lines: []couponLine{{Coupon: "SPRING"}}}))
+			handleFor(t, older, 10*time.Second)
+			if want == saga.Undone {
+				require.NoError(t, older.Abort(t.Context(), "o1", ""))
+				handleFor(t, older, 10*time.Second)
+			}
+
+			run, err := older.Get(t.Context(), "o1")
+			require.NoError(t, err)
+			require.Equal(t, want, run.Status)
+		})
+	}
+}
+
 // One deploy adds the step "coupon", which has no Undo, and the field that it sets.
 type (
 	plainOrder      struct{ Price, Charged int }
