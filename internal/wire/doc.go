@@ -11,6 +11,9 @@
 // a struct: msgpack v5 refuses one of another length and loses its place in the
 // input.
 //
+// A program's own values, such as payloads, are msgpack too, or JSON. [MarshalValue] and [UnmarshalValue] have
+// their rules.
+//
 // # Invariants
 //
 // No input makes a reader panic, recurse or allocate more than a small multiple of

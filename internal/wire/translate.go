@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
 // purpose says what a translation does with the notes and the keys of a value.
@@ -46,7 +48,7 @@ type nameAt struct {
 }
 
 type translator struct {
-	cursor
+	cursor // whose count of times is not kept
 	translation
 	purpose purpose
 	edits   []edit
@@ -114,7 +116,11 @@ func (t *translator) skipPlain(m *openMap, left int) int {
 	b, at, isStruct := t.rest, 0, m.layout.isStruct()
 	for ; left > 0; left-- {
 		value := at + int(scalarSizes[b[at]])
-		if value == at || scalarSizes[b[value]] == 0 {
+		if value == at {
+			break
+		}
+		size := shortSize(b[value:])
+		if size == 0 {
 			break
 		}
 		if isStruct {
@@ -123,10 +129,23 @@ func (t *translator) skipPlain(m *openMap, left int) int {
 			}
 			m.next, m.shared = m.next+1, true
 		}
-		at = value + int(scalarSizes[b[value]])
+		at = value + size
 	}
 	t.rest = b[at:]
 	return left
+}
+
+// shortSize is [scalarSizes] for the value at b, and also knows the usual strings and times.
+func shortSize(b []byte) int {
+	switch b[0] {
+	case msgpcode.Str8, msgpcode.Bin8:
+		return 2 + int(b[1])
+	case msgpcode.FixExt4:
+		return 2 + 4
+	case msgpcode.FixExt8:
+		return 2 + 8
+	}
+	return int(scalarSizes[b[0]])
 }
 
 // visitEntry steps over a key and its value.
