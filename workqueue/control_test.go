@@ -100,7 +100,7 @@ func TestDeadTasksAreListedRedrivenAndPurged(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 3, n)
 		pass(time.Second)
-		n, err = q.Purge(t.Context(), Filter{})
+		n, err = q.Purge(t.Context(), Filter{States: []string{"dead"}})
 		require.NoError(t, err)
 		require.Equal(t, 6, n, "the dead, where nothing else is said")
 		n, err = q.Purge(t.Context(), Filter{States: durable.AllStates})
@@ -167,7 +167,7 @@ func TestOnlyDurableQueuesCanBeLookedAfter(t *testing.T) {
 		for _, err := range v.List(t.Context(), Filter{}) {
 			bad(err)
 		}
-		_, err = v.Purge(t.Context(), Filter{})
+		_, err = v.Purge(t.Context(), Filter{States: []string{"dead"}})
 		bad(err)
 		for _, f := range []Filter{{States: []string{"busy"}}, {Older: -1}, {Limit: -1}, {IDs: []TaskID{"v1-1-n0"}}} {
 			_, err := d.Redrive(t.Context(), f)

@@ -113,9 +113,12 @@ func TestOperatorCallsOnAMistypedNameWarn(t *testing.T) {
 		var log logtest.Buffer
 		nodes[0].env.Log = slog.New(slog.NewTextHandler(&log, nil))
 		for name, call := range map[string]func(*Queue[load]) error{
-			"pause":   func(q *Queue[load]) error { return q.Pause(t.Context()) },
-			"resume":  func(q *Queue[load]) error { return q.Resume(t.Context()) },
-			"purge":   func(q *Queue[load]) error { _, err := q.Purge(t.Context(), Filter{}); return err },
+			"pause":  func(q *Queue[load]) error { return q.Pause(t.Context()) },
+			"resume": func(q *Queue[load]) error { return q.Resume(t.Context()) },
+			"purge": func(q *Queue[load]) error {
+				_, err := q.Purge(t.Context(), Filter{States: []string{"dead"}})
+				return err
+			},
 			"redrive": func(q *Queue[load]) error { _, err := q.Redrive(t.Context(), Filter{}); return err },
 		} {
 			require.NoError(t, call(openNamed(t, nodes[0], name+"-typo", Config{})))

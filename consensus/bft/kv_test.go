@@ -24,7 +24,7 @@ func TestOneKeyIsWatchedButCallsOfNewerVersionsAreRefused(t *testing.T) {
 		_, read := store.TTL(ctx, "k")
 		_, kept := store.Put(ctx, "k", nil, kv.KeepTTL())
 		_, touched := store.Touch(ctx, "k", kv.TTL(time.Hour))
-		_, deleted := store.DeletePrefix(ctx, "")
+		_, deleted := store.DeletePrefix(ctx, "k")
 		for _, err := range []error{read, kept, touched, deleted} {
 			require.ErrorIs(t, err, consensus.ErrVersion)
 			require.ErrorAs(t, err, new(*consensus.VersionError))

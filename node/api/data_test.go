@@ -117,6 +117,7 @@ func watched(r reply) string {
 func TestAllowSaysWhenTheBucketIsFull(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
 		require.Equal(t, "1500", c.ok("Allow", `{"name":"l","rate":2,"burst":5,"tokens":3}`).get("resetAfterMs"))
+		c.fails("invalid", "Allow", `{"name":"l","rate":1,"burst":5}`)
 	})
 }
 

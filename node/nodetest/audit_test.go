@@ -56,7 +56,7 @@ func TestEachOperatorCommandLeavesOneLineWithItsCaller(t *testing.T) {
 		logged("cancel task", q.Cancel(ctx, id, "no"))
 		logged("run tasks now", errOnly(q.RunAllNow(ctx, workqueue.Filter{})))
 		logged("cancel tasks", errOnly(q.CancelAll(ctx, workqueue.Filter{}, "no")))
-		logged("purge tasks", errOnly(q.Purge(ctx, workqueue.Filter{})))
+		logged("purge tasks", errOnly(q.Purge(ctx, workqueue.Filter{States: []string{"dead"}})))
 		logged("set limit", n.Admin().SetLimit(ctx, node.LimitKeys, 5000))
 		logged("transfer leadership", n.Admin().Transfer(ctx, next))
 		logged("restore", n.Admin().Restore(ctx, &backup))

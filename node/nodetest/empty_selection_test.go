@@ -30,7 +30,15 @@ func TestAnEmptySelectionPurgesAndRedrivesNothing(t *testing.T) {
 			require.NoError(t, err)
 			require.Zero(t, n)
 		}
-		n, err := q.Purge(t.Context(), workqueue.Filter{})
+		for range q.List(t.Context(), workqueue.Filter{IDs: []workqueue.TaskID{}}) {
+			t.Error("a list of no IDs has a task")
+		}
+		_, err = q.Purge(t.Context(), workqueue.Filter{ErrContains: "", Limit: 5})
+		require.ErrorContains(t, err, "has no condition")
+		_, err = q.CancelAll(t.Context(), workqueue.Filter{Key: ""}, "")
+		require.ErrorContains(t, err, "has no condition")
+
+		n, err := q.Purge(t.Context(), workqueue.Filter{States: []string{"dead"}})
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
 	})

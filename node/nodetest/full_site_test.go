@@ -129,7 +129,7 @@ func (f *fullSite) checkOperators() {
 	healthy, err := catalog.Lookup(f.ctx(), "app-orders")
 	require.NoError(t, err)
 	require.Len(t, healthy, 1)
-	require.NoError(t, catalog.Drain(f.ctx(), "app-orders", "127.0.0.1:2", ""))
+	require.NoError(t, catalog.Undrain(f.ctx(), "app-orders", "127.0.0.1:2"))
 
 	campaigns, admin := f.queue("campaigns"), f.Node(0).Admin()
 	require.NoError(t, campaigns.Pause(f.ctx()))

@@ -300,7 +300,7 @@ func TestEndsComeInOrderAndRemovalsAreGaps(t *testing.T) {
 		q.changed(1)(q.Redrive(ctx, workqueue.Filter{IDs: []workqueue.TaskID{dead}}))
 		time.Sleep(time.Second)
 		last := q.run(shipment{})
-		q.changed(2)(q.Purge(ctx, workqueue.Filter{}))
+		q.changed(2)(q.Purge(ctx, workqueue.Filter{States: []string{"dead"}}))
 		cursor = q.follows(cursor, nil, 1, last)
 		q.follows(deaths, []string{"DEAD"}, 1)
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/internal/telemetry/recorder"
 )
 
@@ -105,5 +106,17 @@ func TestATermIsTwoShortSpans(t *testing.T) {
 		require.False(t, r.await("work", 1)[0].Parent.IsValid(), "work under a term starts its own traces")
 		require.Empty(t, append(r.spans("lock hold"), r.spans("lock wait")...))
 		require.Equal(t, map[string]int{"class=janitor": 1}, r.counts("clatter.election.won"))
+	})
+}
+
+func TestSpansHaveNoKeyOfOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 1)
+		ctx, _ := r.tracer.Start(t.Context(), "request")
+		_, _, err := once.Do(ctx, r.Node(0), "welcome/ada@example.com", func(context.Context, lock.Token) (int, error) { return 1, nil })
+		require.NoError(t, err)
+		for _, name := range []string{"lock wait", "lock hold"} {
+			require.Equal(t, "clatter.once/(hidden)", attr(r.await(name, 1)[0], "clatter.lock.name").AsString())
+		}
 	})
 }

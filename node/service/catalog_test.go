@@ -90,10 +90,15 @@ func TestAnInstanceIsFoundDrainedAndRemoved(t *testing.T) {
 		_, err = own.Register(ctx, service.Instance{Name: "orders", Addr: ":80"})
 		require.ErrorIs(t, err, service.ErrRegistered)
 
+		_, _, err = own.Pick(ctx, "orders", service.Tag(" "))
+		require.ErrorIs(t, err, consensus.ErrInvalid, "an empty tag must not select every instance")
+		require.ErrorIs(t, r.Drain(ctx, ""), consensus.ErrInvalid)
+		require.ErrorIs(t, own.Drain(ctx, "orders", "127.0.0.2:80", ""), consensus.ErrInvalid)
+
 		require.NoError(t, r.Drain(ctx, "deploy\n"))
 		require.Empty(t, lookup(t, own))
 		require.Equal(t, `draining: deploy\n`, lookup(t, own, service.Unhealthy())[0].Reason)
-		require.NoError(t, r.Drain(ctx, ""))
+		require.NoError(t, r.Undrain(ctx))
 		require.Equal(t, want, lookup(t, own))
 
 		require.NoError(t, r.Close(ctx))

@@ -29,7 +29,7 @@ func TestADrainedAddressStaysDrainedWhoeverRegistersIt(t *testing.T) {
 		register(t, operator, "a:1")
 		require.Equal(t, []string{"b:1"}, addrsOf(lookup(t, operator)))
 		for range 2 {
-			require.NoError(t, operator.Drain(ctx, "orders", "a:1", ""))
+			require.NoError(t, operator.Undrain(ctx, "orders", "a:1"))
 			require.Len(t, lookup(t, operator), 2)
 		}
 		require.ErrorIs(t, operator.Drain(ctx, "orders", "a", "x"), consensus.ErrInvalid)
@@ -48,7 +48,7 @@ func TestAReplacementKeepsTheDrainAndOutlivesTheOldRegistration(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, old.Close(ctx))
 		require.Empty(t, lookup(t, c))
-		require.NoError(t, next.Drain(ctx, ""))
+		require.NoError(t, next.Undrain(ctx))
 		require.Equal(t, 2, lookup(t, c)[0].Weight)
 	})
 }

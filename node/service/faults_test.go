@@ -195,7 +195,7 @@ func TestAVerdictNeedsNoHeadroom(t *testing.T) {
 		require.NoError(t, r.Drain(ctx, reason))
 		require.Empty(t, lookup(t, c))
 		require.Equal(t, `draining: the "ü`, lookup(t, c, service.Unhealthy())[0].Reason)
-		require.NoError(t, r.Drain(ctx, ""))
+		require.NoError(t, r.Undrain(ctx))
 		require.Len(t, lookup(t, c), 1)
 
 		require.NoError(t, r.Drain(ctx, reason))

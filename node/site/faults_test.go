@@ -266,7 +266,7 @@ func TestServicesFailOverToTheNearestSiteAndBack(t *testing.T) {
 		until(t, 10*time.Second, "back to nyc", picks("nyc.test:80"))
 		require.NoError(t, registered["nyc"].Drain(ctx, "test"))
 		until(t, 5*time.Second, "nyc has no healthy instance", picks("sfo.test:80"))
-		require.NoError(t, registered["fra"].Drain(ctx, ""))
+		require.NoError(t, registered["fra"].Undrain(ctx))
 		require.True(t, picks("127.0.0.1:80")())
 	})
 }

@@ -105,6 +105,9 @@ func TestLabelsArePrintableShortAndDistinct(t *testing.T) {
 
 func TestClasses(t *testing.T) {
 	require.Equal(t, "orders", New(nil).Class("orders/7/lines"))
+	for name, want := range map[string]string{"signup:ada@example.com": "signup", "ada@example.com": "other", "user-7": "other", "s3/sync": "s3"} {
+		require.Equal(t, want, New(nil).Class(name))
+	}
 	require.Equal(t, "orders/7", New(identity).Class("orders/7"))
 	require.Equal(t, "clatter.once", New(identity).Class("clatter.once/card-4111"))
 	require.Equal(t, "other", New(func(string) string { panic("broken") }).Class("orders/7"))

@@ -26,6 +26,9 @@ func TestLimitersAreListedAndChanged(t *testing.T) {
 	c.ok(t, "limiters", "set", "quota/sms", "1/hour", "--burst=70")
 	require.Contains(t, c.ok(t, "limiters", "peek", "quota/sms", "ada"), "20 of 70")
 	require.Contains(t, c.ok(t, "limiters", "reset", "quota/sms", ""), "70 of 70")
+	c.ok(t, "limiters", "set", "quota/sms", "1000/day", "--burst=5")
+	require.Contains(t, c.fails(t, exitUsage, "limiters", "set", "quota/sms", "500/day"), "from 5 to 500: give --burst")
+	c.fails(t, exitUsage, "sessions", "list", "--node=")
 	c.ok(t, "limiters", "delete", "quota/sms", "--yes")
 	c.fails(t, exitNotFound, "limiters", "set", "quota/sms", "1/s")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
@@ -81,16 +82,24 @@ func (in *Inspector) Redrive(ctx context.Context, queue string, f workqueue.Filt
 // Purge removes tasks, by default dead ones, and returns how many, also with an error.
 func (in *Inspector) Purge(ctx context.Context, queue string, f workqueue.Filter) (n int, err error) {
 	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
-		n, err = q.Purge(ctx, f)
+		n, err = q.Purge(ctx, orAll(f, "dead"))
 		return err
 	})
 	return n, err
 }
 
+// orAll gives states to a filter without any condition. An operator has confirmed it.
+func orAll(f workqueue.Filter, states ...string) workqueue.Filter {
+	if reflect.DeepEqual(f, workqueue.Filter{Limit: f.Limit, Newest: f.Newest, PastWindow: f.PastWindow}) {
+		f.States = states
+	}
+	return f
+}
+
 // CancelAll cancels unfinished tasks and returns how many, also with an error.
 func (in *Inspector) CancelAll(ctx context.Context, queue string, f workqueue.Filter, reason string) (n int, err error) {
 	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
-		n, err = q.CancelAll(ctx, f, reason)
+		n, err = q.CancelAll(ctx, orAll(f, "ready", "scheduled", "retry", "waiting", "running"), reason)
 		return err
 	})
 	return n, err

@@ -58,6 +58,6 @@ func TestTheResolverExplainsErrorsAndRecovers(t *testing.T) {
 	await("<nil>")
 	require.NoError(t, s.reg.Drain(t.Context(), "deploy"))
 	await("clatter:///orders has no healthy instance")
-	require.NoError(t, s.reg.Drain(t.Context(), ""))
+	require.NoError(t, s.reg.Undrain(t.Context()))
 	await("<nil>")
 }

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ func (b builder) Build(t resolver.Target, cc resolver.ClientConn, opts resolver.
 	query, err := url.ParseQuery(t.URL.RawQuery)
 	tags := query["tag"]
 	query.Del("tag")
-	if err != nil || len(query) > 0 || t.URL.Host != "" || t.Endpoint() == "" {
+	if err != nil || len(query) > 0 || slices.Contains(tags, "") || t.URL.Host != "" || t.Endpoint() == "" {
 		return nil, fmt.Errorf("grpcresolver: target %q: use clatter:///name or clatter:///name?tag=value, with three slashes", t.URL.String())
 	}
 	options := []service.Option{service.Nearest()}

@@ -38,3 +38,26 @@ await client.work('q', async (task) => {
 		require.Equal(t, want, next())
 	}
 }
+
+func TestAMissingConditionIsRefusedAndAnEmptyRequestIDIsNone(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		_, next := l.script(t, startAgent(t), map[string]string{
+			"py": `
+try:
+    client.call("Put", key="k", ifRevision=None)
+except clatter.Error as error:
+    print(error.reason)
+sent = []
+post = clatter._json_names
+clatter._json_names = lambda fields: sent.append(post(fields)) or sent[-1]
+client.call("AddCounter", name="c", delta=1, requestId="")
+print(sent[0].get("requestId") != "")`,
+			"js": `
+await client.call('Put', { key: 'k', ifRevision: undefined }).catch((error) => console.log(error.reason));
+const { stringify } = JSON;
+JSON.stringify = (fields) => (console.log(fields.requestId ? 'True' : 'False'), stringify(fields));
+await client.call('AddCounter', { name: 'c', delta: 1, requestId: '' });`,
+		}[l.name])
+		require.Equal(t, []string{"invalid", "True"}, []string{next(), next()})
+	})
+}

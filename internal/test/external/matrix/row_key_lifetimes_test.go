@@ -40,7 +40,7 @@ func useKeyLifetimes(name string) program {
 			if err != nil {
 				return err
 			}
-			deleted, err := store.DeletePrefix(ctx, "")
+			deleted, err := store.DeletePrefix(ctx, "k")
 			c.check("deleted", err != nil || deleted == 2 || c.undone(), "it counted %d keys", deleted)
 			return p.frees(err)
 		}, nil

@@ -86,7 +86,7 @@ func useDrain(name string) program {
 		return func(ctx context.Context, c *call) error {
 			err := reg.Drain(ctx, "maintenance")
 			c.check("drain", !isAny(err, refusals), "%v", err)
-			return cmp.Or(err, reg.Drain(ctx, ""))
+			return cmp.Or(err, reg.Undrain(ctx))
 		}, nil
 	}
 }

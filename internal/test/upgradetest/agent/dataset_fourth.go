@@ -102,7 +102,7 @@ func fillCancelled(d *dataset) {
 	const count = 600
 	q := queue(d, "cancelled", wq.Config{})
 	must(q.SubmitSlice(d.ctx, make([]string, count), wq.OrderKey("order")))
-	expectEqual("cancelled tasks", must(q.CancelAll(d.ctx, wq.Filter{}, "not wanted")), count)
+	expectEqual("cancelled tasks", must(q.CancelAll(d.ctx, wq.Filter{States: []string{"ready", "scheduled", "waiting", "running"}}, "not wanted")), count)
 	must(q.Submit(d.ctx, "later", wq.OrderKey("order")))
 }
 

@@ -79,7 +79,7 @@ func fillEnds(d *dataset) {
 	d.note("cursor", must(firstPair(q.Ends(d.ctx, ""))).Cursor)
 
 	endTask(d, q, "purged", hopeless)
-	expectEqual("purged", must(q.Purge(d.ctx, wq.Filter{})), 1)
+	expectEqual("purged", must(q.Purge(d.ctx, wq.Filter{States: []string{"dead"}})), 1)
 	endTask(d, q, "done", nil)
 	endTask(d, q, "dead", hopeless)
 	endTask(d, q, "discarded", wq.Discard(errors.New("pointless")))
@@ -118,7 +118,7 @@ func fillRuns(d *dataset) {
 
 	must(q.RunCron(d.ctx, "report"))
 	check(must(q.Reserve(d.ctx, late)).Nack(d.ctx, wq.ErrDead))
-	expectEqual("purged", must(q.Purge(d.ctx, wq.Filter{})), 1)
+	expectEqual("purged", must(q.Purge(d.ctx, wq.Filter{States: []string{"dead"}})), 1)
 
 	must(q.RunCron(d.ctx, "report"))
 	expectError("a run beside another", errorOf(q.RunCron(d.ctx, "report")), wq.ErrDuplicate)
