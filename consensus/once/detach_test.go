@@ -53,7 +53,7 @@ func TestADisconnectUnderHTTP3MayHaveAnyCause(t *testing.T) {
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/pay", nil)
 		r.ProtoMajor = 3
 		r.Header.Set(once.KeyHeader, "k")
-		once.Handler(nodetest.Single(t), nil, http.HandlerFunc(payInTwoSeconds)).ServeHTTP(w, r)
+		once.Handler(nodetest.Single(t), func(*http.Request) string { return "" }, http.HandlerFunc(payInTwoSeconds)).ServeHTTP(w, r)
 		require.Equal(t, "paid", w.Body.String())
 	})
 }

@@ -17,7 +17,7 @@ func TestAnIdempotentRequestOutlastsItsClientButNotItsShard(t *testing.T) {
 		f.start(0)
 		pass(time.Second)
 		contexts := make(chan context.Context, 1)
-		h := f.groups[0].Handler(pathKey, once.Handler(f.Node(0), nil, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		h := f.groups[0].Handler(pathKey, once.Handler(f.Node(0), func(*http.Request) string { return "" }, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			contexts <- r.Context()
 			<-r.Context().Done()
 		})))
