@@ -8,7 +8,6 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/duration"
-	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 // Option is an option of a session that a program opens or resumes.
@@ -46,8 +45,6 @@ func (k *Keeper) apply(opts []Option) (o options, err error) {
 		err = fmt.Errorf("%w: a health check every %v", consensus.ErrInvalid, h.every)
 	case duration.Setting(h.every) != nil:
 		err = fmt.Errorf("%w: the interval of WithHealth %w", consensus.ErrInvalid, duration.Setting(h.every))
-	default:
-		wiring.Of(k.Cluster).Durations.WarnIfShort("WithHealth", h.every)
 	}
 	return o, err
 }
