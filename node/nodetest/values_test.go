@@ -147,7 +147,7 @@ func TestTheClientOfASiteLearnsThatItWasFinalized(t *testing.T) {
 			go func() { _ = site.Serve(ctx, c.Node(0), cfg) }()
 		}
 		sites := site.Open(near.Node(0))
-		defer sites.Close()
+		defer func() { _ = sites.Close() }()
 		m := kv.MapOf[time.Time](sites.At("far").KV(""))
 		stored := func() time.Time {
 			_, err := m.Put(ctx, "k", justAfterMidnight)
