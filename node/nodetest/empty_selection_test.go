@@ -30,8 +30,8 @@ func TestAnEmptySelectionPurgesAndRedrivesNothing(t *testing.T) {
 			require.NoError(t, err)
 			require.Zero(t, n)
 		}
-		for range q.List(t.Context(), workqueue.Filter{IDs: []workqueue.TaskID{}}) {
-			t.Error("a list of no IDs has a task")
+		for task, err := range q.List(t.Context(), workqueue.Filter{IDs: []workqueue.TaskID{}}) {
+			t.Errorf("a list of no IDs has %v, %v", task.ID, err)
 		}
 		_, err = q.Purge(t.Context(), workqueue.Filter{ErrContains: "", Limit: 5})
 		require.ErrorContains(t, err, "has no condition")

@@ -31,8 +31,8 @@ func (l Limiter) Limit() limit.Limit { return limit.Limit{Rate: l.Rate, Per: l.P
 func limiterOf(e command.LimiterEntry) Limiter {
 	l := Limiter{Name: e.Name, Rate: float64(e.Limit.Tokens), Per: time.Duration(e.Limit.Span), Burst: int(e.Limit.Burst), Keys: int(e.Buckets)}
 	if l.Per > 0 && l.Per < time.Millisecond && time.Second%l.Per != 0 { // which a Limit would refuse
-		times := (time.Millisecond + l.Per - 1) / l.Per
-		l.Rate, l.Per = l.Rate*float64(times), l.Per*times
+		times := int64((time.Millisecond + l.Per - 1) / l.Per)
+		l.Rate, l.Per = l.Rate*float64(times), time.Duration(int64(l.Per)*times)
 	}
 	period := l.Per.String()
 	for _, unit := range []string{"s", "min", "hour", "day"} {
