@@ -259,7 +259,7 @@ func TestTheFirstUseDecidesAndSetChanges(t *testing.T) {
 		m, ok := errors.AsType[*limit.MismatchError](err)
 		require.True(t, ok, "%v", err)
 		require.Equal(t, limit.Limit{Rate: 1, Per: time.Second, Burst: 10}, m.Have)
-		require.ErrorContains(t, err, `key "k": its limit is 1 every 1s, burst 10, not 5 every 1s, burst 8: to change it, call Limiter.Set`)
+		require.ErrorContains(t, err, `its limit is 1 every 1s, burst 10, not 5 every 1s, burst 8: to change it, call Limiter.Set`)
 
 		require.NoError(t, first.Set(t.Context(), limit.Limit{Rate: 5, Burst: 8}))
 		time.Sleep(6 * time.Second)

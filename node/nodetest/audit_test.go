@@ -55,7 +55,7 @@ func TestEachOperatorCommandLeavesOneLineWithItsCaller(t *testing.T) {
 		require.Contains(t, log.String(), "name=mail task="+string(id))
 		logged("cancel task", q.Cancel(ctx, id, "no"))
 		logged("run tasks now", errOnly(q.RunAllNow(ctx, workqueue.Filter{})))
-		logged("cancel tasks", errOnly(q.CancelAll(ctx, workqueue.Filter{}, "no")))
+		logged("cancel tasks", errOnly(q.CancelAll(ctx, workqueue.Filter{States: []string{"ready"}}, "no")))
 		logged("purge tasks", errOnly(q.Purge(ctx, workqueue.Filter{States: []string{"dead"}})))
 		logged("set limit", n.Admin().SetLimit(ctx, node.LimitKeys, 5000))
 		logged("transfer leadership", n.Admin().Transfer(ctx, next))

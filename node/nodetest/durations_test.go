@@ -2,7 +2,6 @@ package nodetest_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,13 +13,14 @@ import (
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-func TestShortDurationsAreAcceptedWithOneWarningAndBareNumbersAreRefused(t *testing.T) {
+func TestADurationWithoutAUnitIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, log := loggedNode(t)
+		n := nodetest.Single(t)
 		ctx, q := t.Context(), leaveQueue(t, n, "jobs", workqueue.Config{})
 		open := func(name string, d time.Duration, cfg workqueue.Config) error {
 			return errorOf(workqueue.Open[string](n, name+d.String(), cfg))
@@ -42,9 +42,8 @@ func TestShortDurationsAreAcceptedWithOneWarningAndBareNumbersAreRefused(t *test
 				return err
 			},
 		} {
-			assert.NoError(t, errors.Join(use(time.Nanosecond), use(time.Microsecond), use(86400)), setting)
-			assert.Equal(t, 1, log.Count("setting="+setting+" "), setting)
-			for _, bare := range []time.Duration{2, 30, 999} {
+			assert.NoError(t, use(time.Millisecond), setting)
+			for _, bare := range []time.Duration{2, 30, 1000, 3600, 86400} {
 				assert.ErrorIs(t, use(bare), consensus.ErrInvalid, setting)
 			}
 		}

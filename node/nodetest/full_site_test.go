@@ -211,6 +211,6 @@ func (f *fullSite) checkBackups(exceedsLimit bool) {
 	f.awaitApps(2)
 	f.awaitRecords(site.GatewayService, 1)
 
-	_, err = f.queue("campaigns").CancelAll(f.ctx(), workqueue.Filter{}, "not needed")
+	_, err = f.queue("campaigns").CancelAll(f.ctx(), workqueue.Filter{States: []string{"ready", "scheduled", "retry", "waiting", "running"}}, "not needed")
 	require.NoError(t, err)
 }

@@ -70,7 +70,11 @@ func TestPickPrefersTheZoneThenTheSiteThenFailover(t *testing.T) {
 			r           *service.Registration
 			drain, want string
 		}{{zone, "", "zone:1"}, {zone, "x", "site:1"}, {site, "x", "far:1"}, {site, "", "site:1"}, {zone, "", "zone:1"}} {
-			require.NoError(t, step.r.Drain(ctx, step.drain))
+			if step.drain == "" {
+				require.NoError(t, step.r.Undrain(ctx))
+			} else {
+				require.NoError(t, step.r.Drain(ctx, step.drain))
+			}
 			time.Sleep(20 * time.Millisecond)
 			require.Equal(t, map[string]int{step.want: 50}, picks(t, own, 50, succeed))
 			require.Equal(t, []string{step.want}, addrsOf(lookup(t, own, service.Nearest())))

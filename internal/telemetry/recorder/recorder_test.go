@@ -58,7 +58,7 @@ func TestAMillionNamesMakeAtMost101Classes(t *testing.T) {
 	for w := range 4 {
 		wg.Go(func() {
 			for i := range 250_000 {
-				r.Lock(Kind(w), strconv.Itoa(4*i+w)).Failed(Busy)
+				r.Lock(Kind(w), strconv.Itoa(4*i+w)+"/").Failed(Busy)
 			}
 		})
 	}

@@ -145,7 +145,7 @@ func onlyTheListedTasks(t *testing.T, b *tab, n *node.Node) {
 		states := []string{stateOrGone(t, q, unseen), stateOrGone(t, q, left), stateOrGone(t, q, listed)}
 		require.Equal(t, []string{"retry", "ready", c.state}, states, c.label)
 
-		_, err := q.CancelAll(t.Context(), workqueue.Filter{}, "the next case")
+		_, err := q.CancelAll(t.Context(), workqueue.Filter{States: []string{"ready", "scheduled", "retry", "waiting", "running"}}, "the next case")
 		require.NoError(t, err)
 	}
 }

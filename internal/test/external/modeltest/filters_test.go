@@ -1,6 +1,7 @@
 package modeltest
 
 import (
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,6 +106,7 @@ func runAllNow(c *call) error {
 func cancelAll(c *call) error {
 	f := c.sweepFilter()
 	complete := f.Limit == 0 && f.States == nil && f.Older == 0 && f.Key == "" && f.ErrContains+f.PayloadContains == ""
+	f = orAll(f, "ready", "scheduled", "retry", "waiting", "running")
 	_, err := c.sweep(f, func() (int, error) { return c.handle.CancelAll(c.ctx, f, cancelReason) }, func(x *task, before, after workqueue.TaskInfo) bool {
 		c.check(!complete || !maySelect(f, x) || !unfinished(after.State), "CancelAll cancels all that it selects", x, f)
 		if after.State != "cancelled" || after.Err != cancelReason || !x.cancelled.IsZero() {
@@ -116,8 +118,16 @@ func cancelAll(c *call) error {
 	return err
 }
 
+// orAll names the states for a filter without any condition, which CancelAll and Purge refuse.
+func orAll(f workqueue.Filter, states ...string) workqueue.Filter {
+	if reflect.DeepEqual(f, workqueue.Filter{Limit: f.Limit}) {
+		f.States = states
+	}
+	return f
+}
+
 func purge(c *call) error {
-	f := c.sweepFilter()
+	f := orAll(c.sweepFilter(), "dead")
 	_, err := c.sweep(f, func() (int, error) { return c.handle.Purge(c.ctx, f) }, func(x *task, before, after workqueue.TaskInfo) bool {
 		expired := c.queue.config.Retention != 0 && !unfinished(before.State) && !maySelect(f, x)
 		x.purged = after.State == "" && !expired
