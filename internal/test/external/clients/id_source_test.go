@@ -94,7 +94,7 @@ func TestEveryAttemptOfACallSaysWhoChoseItsRequestID(t *testing.T) {
 		for _, want := range []string{
 			`AddCounter "generated" [automatic]`,
 			`AddCounter "generated" [automatic]`,
-			`AddCounter "" []`,
+			`AddCounter "generated" [automatic]`,
 			`AddCounter "a" [program]`,
 			`AddCounter "` + chosenUUID + `" [program]`,
 			`SubmitTask "generated" [automatic]`,
