@@ -34,6 +34,9 @@ func Refused(what string, res command.Result) error {
 	case command.KeyTaken:
 		return fmt.Errorf("%s: %w: use a new key for each distinct call", what, consensus.ErrKeyTaken)
 	case command.KeysFull:
+		if len(res.Body) > 0 {
+			return fmt.Errorf("%s: %w: %s (limit \"memory_bytes\"; raise it with Admin.SetLimit)", what, consensus.ErrOverloaded, display.Text(string(res.Body)))
+		}
 		return fmt.Errorf("%s: %w: %d calls with a OnceKey were made within the last minute: wait, or leave the key out (limits \"once_keys\" and \"once_key_bytes\"; raise them with Admin.SetLimit)", what, consensus.ErrOverloaded, res.N)
 	}
 	return fmt.Errorf("%s: the cluster answered with code %d: an older version runs there", what, res.Code)

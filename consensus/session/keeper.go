@@ -69,6 +69,7 @@ type Keeper struct {
 	flushBy atomic.Pointer[time.Time] // see flushLocks
 
 	lateWarnings throttle.Log // see warnOfDelay
+	onceWarnings throttle.Log // see Session.DoOnce
 
 	mu      sync.Mutex // guards what follows; no method of a Session is called under it
 	open    agenda

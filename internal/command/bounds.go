@@ -70,12 +70,19 @@ type Bounds struct {
 	// From version 2 on.
 	Memory uint64 // bytes of all tables together; see machine/memory.go
 	Slice  uint64 // records of each kind that one entry expires or cleans up; see machine/backlog.go
+
+	// OnceSeconds is how long the results of programs' once keys are kept, from version.WholeOnceWindow on.
+	// OnceKeys and OnceBytes then apply only to automatic request IDs.
+	OnceSeconds uint64
 }
 
 func (b *Bounds) Fields(k *codec.Coder) {
 	all := b.all()
-	if !k.Has(version.Second) {
+	switch {
+	case !k.Has(version.Second):
 		all = all[:firstBounds]
+	case !k.Has(version.WholeOnceWindow), !k.Reading && b.OnceSeconds == 0: // other commands keep their bytes
+		all = all[:secondBounds]
 	}
 	for _, v := range all {
 		k.Uint64(v)
@@ -91,6 +98,7 @@ func (b *Bounds) all() []*uint64 {
 		&b.Ledger, &b.Queues, &b.Uniques, &b.Workers, &b.Blames, &b.Crons,
 		&b.Fences, &b.Runs, &b.Backup, &b.Claimed, &b.Limiters, &b.Buckets,
 		&b.Dead, &b.AllKept, &b.AllDead, &b.Memory, &b.Slice,
+		&b.OnceSeconds,
 	}
 }
 
@@ -126,8 +134,14 @@ func (b *Bounds) ResultMemory() uint64 { return b.Memory / 8 }
 // OnceMemory is how many bytes the results of once keys may take.
 func (b *Bounds) OnceMemory() uint64 { return min(b.OnceBytes, b.Memory/16) }
 
-// firstBounds is how many bounds cluster version 1 has.
-const firstBounds = 33
+// How many bounds the cluster versions 1 and 2 have.
+const (
+	firstBounds  = 33
+	secondBounds = 38
+)
+
+// MostOnceSeconds is the default of Bounds.OnceSeconds, and its highest value.
+const MostOnceSeconds = 3600
 
 // LeastMemory is the lowest Bounds.Memory that nodes set.
 const LeastMemory = 64 << 20

@@ -12,6 +12,7 @@ type NamedBound struct {
 	Name  string  // public, and never changed
 	Max   *uint64 // the field of Bounds
 	Least uint64  // with less, the command that raises it again could be refused
+	Most  uint64  // 0 if any value is allowed
 	ID    BoundID // what its refusals carry; NoBound if it evicts instead
 }
 
@@ -51,6 +52,7 @@ func (b *Bounds) Named() []NamedBound {
 		{Name: "idle_names", Max: &b.Idle},
 		{Name: "once_keys", Max: &b.OnceKeys},
 		{Name: "once_key_bytes", Max: &b.OnceBytes},
+		{Name: "once_key_seconds", Max: &b.OnceSeconds, Least: 60, Most: MostOnceSeconds},
 		{Name: "queue_finished_tasks", Max: &b.Finished},
 		{Name: "queue_finished_bytes", Max: &b.Kept},
 		{Name: "finished_bytes", Max: &b.AllKept},
@@ -65,10 +67,14 @@ func (b *Bounds) Named() []NamedBound {
 
 // Since returns the first cluster version that has the bound with that field.
 func (b *Bounds) Since(field *uint64) int {
-	if slices.Index(b.all(), field) < firstBounds {
+	switch i := slices.Index(b.all(), field); {
+	case i < firstBounds:
 		return version.First
+	case i < secondBounds:
+		return version.Second
+	default:
+		return version.WholeOnceWindow
 	}
-	return version.Second
 }
 
 // BoundUsage is one bound in a Summary.
@@ -76,7 +82,7 @@ type BoundUsage struct {
 	Name      string
 	Max, Used uint64
 	Refuses   bool // commands are refused when it is reached
-	Full      bool // and it is
+	Full      bool // and it is; of once_key_seconds, that its results do not fit
 }
 
 func (m *BoundUsage) Fields(k *codec.Coder) {

@@ -220,7 +220,8 @@ const (
 	// KeyTaken: the OnceKey names a call that asked for something else.
 	KeyTaken Code = 16
 
-	// KeysFull: too many OnceKeys are too young to be forgotten. N is the bound.
+	// KeysFull: too many OnceKeys are too young to be forgotten. N is the bound or their number. From
+	// version.WholeOnceWindow on, Body has a text if they are those of programs.
 	KeysFull Code = 17
 
 	// TooMany: more permits than the semaphore has, which is N.

@@ -13,7 +13,7 @@ var defaultBounds = command.Bounds{
 	Events: 10_000, EventBytes: 64 << 20,
 	Keys: 1_000_000, KeyBytes: 1 << 30, Dirs: 100_000,
 	Counters: 1_000_000, Blocks: 100_000,
-	OnceKeys: 100_000, OnceBytes: 64 << 20,
+	OnceKeys: 100_000, OnceBytes: 64 << 20, OnceSeconds: command.MostOnceSeconds,
 	Fences: 1_000_000, Runs: 100_000,
 	Pending: 1 << 30, Finished: 100_000, Kept: 256 << 20, Claimed: 16 << 20,
 	Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000,

@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // used returns what m uses of each bound. Of a bound that applies to each session, name or queue,
 // that is the highest use.
@@ -30,6 +33,10 @@ func (m *Machine) used() *command.Bounds {
 		Idle:         p.idle,
 		OnceKeys:     uint64(m.onceKeys.Keys.Len()),
 		OnceBytes:    max(m.onceKeys.Keys.Bytes(), m.onceKeys.Requests.Bytes(), m.onceKeys.Automatic.Bytes()),
+		OnceSeconds:  m.onceKeys.Window.Age(m.now()),
+	}
+	if m.ClusterVersion >= version.WholeOnceWindow {
+		used.OnceKeys = uint64(m.onceKeys.Automatic.Len())
 	}
 
 	m.tasks.Usage(used)
@@ -62,7 +69,11 @@ func (m *Machine) boundUsage() (all []command.BoundUsage) {
 			if b.Max == &m.limit.Memory {
 				reached = m.memoryExhausted()
 			}
-			all = append(all, command.BoundUsage{Name: b.Name, Max: *b.Max, Used: *used[i].Max, Refuses: refuses, Full: refuses && reached})
+			full := refuses && reached
+			if b.Max == &m.limit.OnceSeconds {
+				full = m.onceExhausted()
+			}
+			all = append(all, command.BoundUsage{Name: b.Name, Max: *b.Max, Used: *used[i].Max, Refuses: refuses, Full: full})
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // count counts by hand, so that its answer stays in the window.
@@ -87,7 +88,7 @@ func TestAFullTableOfAnswersLetsEndsThrough(t *testing.T) {
 // Every bound is in a snapshot, and a snapshot that does not know one keeps its default.
 func TestBoundsOutliveASnapshot(t *testing.T) {
 	m := New()
-	m.migrate(2, 0, 0)
+	m.migrate(version.Newest, 0, 0)
 	var set command.Bounds
 	for i, v := range boundFields(&set) {
 		*v = uint64(1000 + i)

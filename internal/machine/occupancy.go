@@ -84,7 +84,7 @@ func (m *Machine) Occupancy() *Occupancy {
 
 func (m *Machine) callResultMemory() int64 {
 	keys, requests := &m.onceKeys.Keys, &m.onceKeys.Requests
-	return int64(table.Allocated(keys.Bytes()+requests.Bytes()) + uint64(keys.Len()+requests.Len())*onceMemory)
+	return int64(table.Allocated(keys.Bytes()+requests.Bytes()) + uint64(keys.Len()+requests.Len())*onceMemory + m.onceKeys.Window.Memory())
 }
 
 // AddKeyOccupancy adds one page of keys to o, so that entries can be applied between the pages. It

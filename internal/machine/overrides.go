@@ -5,9 +5,12 @@ import "github.com/clatter-go/clatter/internal/command"
 // These reads let a server find the fields of a command that would override what others have stored.
 // They are no part of the rules.
 
-// HasOtherLimit reports whether a limiter exists with a limit other than this one.
-func (m *Machine) HasOtherLimit(name string, limit command.Limit) bool {
-	return m.limits.Has(name) && m.limits.Limit(name) != limit
+// MayReplaceLimit reports whether a limiter exists with another limit than that of c, which the policy of c may replace.
+func (m *Machine) MayReplaceLimit(c *command.Take) bool {
+	if c.Policy == command.LimitFollow && m.limits.Pinned(c.Name) {
+		return false
+	}
+	return m.limits.Has(c.Name) && m.limits.Limit(c.Name) != c.Limit
 }
 
 // KeepRetentions raises the retentions that d would shorten to those in force, and reports whether

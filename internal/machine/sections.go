@@ -53,9 +53,19 @@ func (m *Machine) sections() []section {
 		{150, version.Third, m.floorFields},
 		{166, version.Fifth, m.onceKeys.Requests.Fields},
 		{167, version.AutomaticRequestIDs, m.onceKeys.Automatic.Fields},
+		{180, version.WholeOnceWindow, m.onceKeys.Window.Fields},
 		{168, version.DerivedMemory, m.derivedMemoryFields},
 		{169, version.HistoryOrigin, m.history.originFields},
 	}
+}
+
+// retired has, by tag, the cluster version from which a section no longer exists.
+var retired = map[uint8]uint8{12: version.WholeOnceWindow, 166: version.WholeOnceWindow}
+
+// existsAt reports whether the snapshots of a cluster version have the section.
+func (s *section) existsAt(clusterVersion uint8) bool {
+	until, ends := retired[s.tag]
+	return s.since <= clusterVersion && (!ends || clusterVersion < until)
 }
 
 // Fields codes all that follows the version byte of a snapshot.
@@ -71,7 +81,7 @@ func (m *Machine) Fields(k *codec.Coder) {
 	k.Uint64(&m.IDs)
 	tagged := m.ClusterVersion >= version.TaggedSnapshots
 	for _, s := range m.sections() {
-		if s.since <= m.ClusterVersion && k.Err == nil {
+		if s.existsAt(m.ClusterVersion) && k.Err == nil {
 			k.Section(s.tag, tagged, s.fields)
 		}
 	}

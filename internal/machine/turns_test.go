@@ -47,8 +47,8 @@ func withoutTurns(m *Machine, q *command.Query) command.Result {
 	switch {
 	case q.Kind == command.QueryTurn:
 		return command.Result{}
-	case q.Kind == command.QueryKey && a.N == command.KeyClaimed:
-		a.N = command.KeyUnclaimed
+	case q.Kind == command.QueryKey && a.N&command.KeyClaimed != 0:
+		a.N = a.N&^command.KeyClaimed | command.KeyUnclaimed
 	}
 	return a
 }

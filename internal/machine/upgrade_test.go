@@ -107,7 +107,7 @@ func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 	b.acquire(0, 1, "x")
 	b.setVersion(version.Newest)
 	parts := splitSections(b.m.Encode())
-	require.Len(t, parts, 1+len(b.m.sections()))
+	require.Len(t, parts, 1+len(b.m.sections())-len(retired))
 	require.NoError(t, New().Restore(slices.Concat(parts...)))
 
 	unknown := []byte{99, 0, 0, 0, 0, 0, 0, 0, 0}

@@ -21,7 +21,7 @@ type Override struct {
 
 // Stored is what [OverrideOf] reads of the state machine.
 type Stored interface {
-	HasOtherLimit(name string, limit command.Limit) bool
+	MayReplaceLimit(c *command.Take) bool
 	KeepRetentions(d *command.Declaration) (changed bool)
 }
 
@@ -35,8 +35,9 @@ func OverrideOf(c *command.Cmd, state Stored) *Override {
 		if command.Decode(c.Body, &m) != nil || m.Policy == command.LimitRefuse || m.Policy == command.LimitUseStored {
 			return nil
 		}
+		idle := !state.MayReplaceLimit(&m)
 		m.Policy = command.LimitUseStored
-		return &Override{Access{Manage, Limiter, m.Name, false}, "limit.Adopt", command.Encode(&m), !state.HasOtherLimit(m.Name, m.Limit)}
+		return &Override{Access{Manage, Limiter, m.Name, false}, "limit.Adopt", command.Encode(&m), idle}
 	}
 	var m command.Declaration
 	if c.Op != command.OpQueue || command.Decode(c.Body, &m) != nil || !state.KeepRetentions(&m) {

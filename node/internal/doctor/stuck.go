@@ -64,7 +64,7 @@ func harmlessStep(h stuck.Holder) string {
 	case h.Notable(h.OnceResults):
 		return "Wait until the results of once.Do expire, and give new ones a shorter once.Retain than before; the default is 24 hours."
 	case h.Notable(h.CallResults):
-		return "The results of calls with a OnceKey or a request ID are kept for up to an hour, so send fewer such calls."
+		return "The results of calls with a OnceKey or a request ID stay for the limit once_key_seconds, so shorten that or send fewer such calls."
 	}
 	return ""
 }

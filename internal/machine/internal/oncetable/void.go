@@ -14,7 +14,7 @@ import (
 type subject struct {
 	name    string // one of the kinds below, and the name
 	results int
-	voided  uint64 // Results.voids after its deletion, or 0; a view ignores those that came after it
+	voided  uint64 // subjects.voids after its deletion, or 0; a view ignores those that came after it
 }
 
 // The kinds of subjects; stored in snapshots.
@@ -53,39 +53,50 @@ func subjectOf(c *command.Cmd, clusterVersion uint8) string {
 	return kind + name
 }
 
-// attach counts one more result of a subject. It returns nil for "".
-func (t *Results) attach(name string) *subject {
+// subjects are those of one table.
+type subjects struct {
+	byName map[string]*subject // that have results and are not deleted
+	voids  uint64              // deletions; not part of the state
+}
+
+// named returns the subject of a name, or nil for "". The caller counts its result.
+func (t *subjects) named(name string) *subject {
 	if name == "" {
 		return nil
 	}
-	s := t.subjects[name]
+	s := t.byName[name]
 	if s == nil {
+		if t.byName == nil {
+			t.byName = map[string]*subject{}
+		}
 		s = &subject{name: name}
-		t.subjects[name] = s
+		t.byName[name] = s
 	}
-	s.results++
 	return s
 }
 
-// detach undoes attach.
-func (t *Results) detach(s *subject) {
-	if s == nil || s.voided != 0 {
+// detach counts one result less of a subject, which may be nil.
+func (t *subjects) detach(s *subject) {
+	if s == nil {
 		return
 	}
 	s.results--
-	if s.results == 0 {
-		delete(t.subjects, s.name)
+	if s.results == 0 && !s.void() {
+		delete(t.byName, s.name)
 	}
 }
 
 // void ends the replay of the results that concern a name.
-func (t *Results) void(kind, name string) {
-	if s := t.subjects[kind+name]; s != nil {
+func (t *subjects) void(kind, name string) {
+	if s := t.byName[kind+name]; s != nil {
 		t.voids++
 		s.voided = t.voids
-		delete(t.subjects, s.name)
+		delete(t.byName, s.name)
 	}
 }
+
+// void reports whether s exists and was deleted.
+func (s *subject) void() bool { return s != nil && s.voided != 0 }
 
 // VoidLatches voids the results of the latches that a transaction has deleted.
 func (t *Table) VoidLatches(c *command.Txn) {
@@ -98,7 +109,7 @@ func (t *Table) VoidLatches(c *command.Txn) {
 
 // replayable reports whether r exists and is not void.
 func (r *onceResult) replayable() bool {
-	return r != nil && (r.subject == nil || r.subject.voided == 0)
+	return r != nil && !r.subject.void()
 }
 
 // write codes a subject, which may be nil, as it was after so many voids.
@@ -111,12 +122,13 @@ func (s *subject) write(k *codec.Coder, voids uint64) {
 	k.Bool(&void)
 }
 
-func (t *Results) readSubject(k *codec.Coder) *subject {
+// read is the counterpart of [subject.write].
+func (t *subjects) read(k *codec.Coder) *subject {
 	name, void := "", false
 	k.String(&name)
 	k.Bool(&void)
 	if !void {
-		return t.attach(name)
+		return t.named(name)
 	}
 	t.voids++
 	return &subject{name: name, voided: t.voids}

@@ -18,6 +18,7 @@ const (
 	WorkAssign
 	WorkFollow // tasks whose predecessor has ended
 	WorkEvict
+	WorkOnceKeys
 	works
 )
 

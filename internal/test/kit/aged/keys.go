@@ -67,6 +67,16 @@ func (b *builder) onceKeys() {
 			Digest: value(i, 32),
 		}
 	}
+	if b.version >= version.WholeOnceWindow {
+		for i := range 4 * many { // its records are small
+			once(many+2+i, command.OpAdd, &command.Add{Name: "aged/window", Delta: 1})
+		}
+		automatic := func(key string, op command.Op, body command.Message) {
+			b.add(b.app, op, body).Once = command.OnceKey{Key: key + command.AutomaticSuffix}
+		}
+		automatic("put", command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "aged/once"}}})
+		automatic("submit", command.OpSubmit, &command.Submit{Queue: "deleted", Tasks: []command.TaskSpec{{}}})
+	}
 	b.add(b.app, command.OpDeleteQueue, &command.DeleteQueue{Queue: "deleted", Force: true})
 	b.commit()
 }

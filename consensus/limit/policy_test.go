@@ -1,0 +1,129 @@
+package limit_test
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+)
+
+// route is a limited route whose program is deployed with changing limits.
+type route struct {
+	t    *testing.T
+	node *node.Node
+
+	mu  sync.Mutex
+	log strings.Builder
+}
+
+func (r *route) Write(line []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.log.Write(line)
+}
+
+func (r *route) adoptions() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Count(r.log.String(), "has adopted the limit")
+}
+
+func perMinute(rate float64) limit.Limit { return limit.Limit{Rate: rate, Per: time.Minute} }
+
+// serve lets programs with these rates serve for two minutes, and returns the stored limit.
+func (r *route) serve(rates ...float64) int {
+	for range 12 {
+		for _, rate := range rates {
+			h := limit.Handler(r.node.Limiter("api", perMinute(rate)), func(*http.Request) string { return "ada" }, http.NotFoundHandler())
+			h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(r.t.Context(), http.MethodGet, "/", nil))
+		}
+		time.Sleep(10 * time.Second)
+	}
+	unused, err := r.node.Limiter("api", perMinute(1)).Peek(r.t.Context(), "bob", 0)
+	require.NoError(r.t, err)
+	return unused.Remaining
+}
+
+// set changes the limit as an operator's tool does.
+func (r *route) set(rate float64) {
+	require.NoError(r.t, r.node.Limiter("api", perMinute(rate)).Set(r.t.Context(), perMinute(rate)))
+}
+
+func (r *route) finalize() {
+	require.NoError(r.t, r.node.Admin().Finalize(r.t.Context()))
+}
+
+// onRoute runs a test in a cluster that begins at the version of the previous release.
+func onRoute(t *testing.T, test func(t *testing.T, r *route)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &route{t: t}
+		r.node = nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) {
+			c.FinalizeAfter, c.Logger = node.FinalizeManually, slog.New(slog.NewTextHandler(r, nil))
+		})).Node(0)
+		test(t, r)
+	})
+}
+
+func TestAHandlerAppliesADeployedLimitAndUndoesNoSet(t *testing.T) {
+	for name, finalized := range map[string]bool{"newest": true, "previous": false} {
+		t.Run(name, func(t *testing.T) {
+			onRoute(t, func(t *testing.T, r *route) {
+				if finalized {
+					r.finalize()
+				}
+				require.Equal(t, 100, r.serve(100))
+				require.Equal(t, 10, r.serve(100, 10), "a rolling deploy")
+				require.Equal(t, 1, r.adoptions())
+				require.Equal(t, 100, r.serve(100), "a rollback")
+				require.Equal(t, 2, r.adoptions())
+
+				r.set(5)
+				require.Equal(t, 5, r.serve(100))
+				require.Equal(t, 5, r.serve(200), "a deploy of a new limit")
+				require.Equal(t, 2, r.adoptions())
+
+				require.Equal(t, 5, r.serve(5))
+				require.Equal(t, 7, r.serve(7), "the programs have taken the limit over")
+			})
+		})
+	}
+}
+
+func TestASetBackToTheLimitOfAnOlderProgramStays(t *testing.T) {
+	onRoute(t, func(t *testing.T, r *route) {
+		r.finalize()
+		require.Equal(t, 10, r.serve(100, 10))
+		r.set(100)
+		require.Equal(t, 100, r.serve(100, 10))
+		require.Equal(t, 100, r.serve(10))
+	})
+}
+
+func TestASetFromBeforeAnUpgradeStays(t *testing.T) {
+	onRoute(t, func(t *testing.T, r *route) {
+		r.serve(100)
+		r.set(5)
+		r.finalize()
+		require.Equal(t, 5, r.serve(100))
+		require.Equal(t, 5, r.serve(200))
+	})
+}
+
+func TestALimitThatNobodyHasSetFollowsTheProgramAfterAnUpgrade(t *testing.T) {
+	onRoute(t, func(t *testing.T, r *route) {
+		r.serve(100)
+		r.serve(50)
+		r.finalize()
+		require.Equal(t, 10, r.serve(10))
+	})
+}
