@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -19,8 +20,9 @@ const (
 	actionTimeout  = 20 * time.Second
 	maxActionBytes = 16 << 10
 
-	// textActionTimeout is for a change by text, which searches the whole queue with a commit for each part.
-	textActionTimeout = 10 * time.Minute
+	// A bulk action names each of its tasks or runs, and takes a commit for each part of them.
+	bulkTimeout  = 10 * time.Minute
+	maxBulkBytes = 16 << 20
 )
 
 // An action changes the cluster and returns a sentence that says what it did. The sentence goes to
@@ -39,8 +41,6 @@ var actions = map[string]action{
 	"queue.pause":       (*dashboard).pauseQueue,
 	"queue.resume":      (*dashboard).resumeQueue,
 	"queue.delete":      (*dashboard).deleteQueue,
-	"queue.redrive":     (*dashboard).redriveQueue,
-	"queue.purge":       (*dashboard).purgeQueue,
 	"queue.override":    (*dashboard).overrideQueue,
 	"queue.reset":       (*dashboard).resetQueue,
 	"schedule.remove":   (*dashboard).removeSchedule,
@@ -75,6 +75,10 @@ var actions = map[string]action{
 	"key.delete":        (*dashboard).deleteKey,
 }
 
+func isBulk(action string) bool {
+	return strings.HasPrefix(action, "tasks.") || strings.HasPrefix(action, "runs.")
+}
+
 // arguments is the body of an action. Each action uses some of the fields.
 type arguments struct {
 	Name   string `json:"name"` // of the lock, election, queue, saga, counter or limiter
@@ -87,7 +91,11 @@ type arguments struct {
 	Undo   bool   `json:"undo"` // the step's Undo is meant
 	Signal string `json:"signal"`
 
-	Tasks taskSelection `json:"tasks"`
+	// What the user saw, so that the action hits nothing else.
+	Tokens []string      `json:"tokens"` // of a lock's holders
+	Runs   []string      `json:"runs"`
+	Tasks  taskSelection `json:"tasks"`
+
 	inspect.Limits
 }
 
@@ -99,15 +107,16 @@ func (d *dashboard) serveAction(w http.ResponseWriter, r *http.Request, name str
 		writeError(w, fmt.Errorf("action %s: %w", display.Quote(name), errNotFound))
 		return
 	}
-	args, err := d.admitAction(w, r)
+	timeout, maxBytes := actionTimeout, int64(maxActionBytes)
+	if isBulk(name) {
+		timeout, maxBytes = bulkTimeout, maxBulkBytes
+	}
+	args, err := d.admitAction(w, r, maxBytes)
 	if err != nil {
 		writeError(w, err)
 		return
 	}
-	timeout := actionTimeout
-	if args.Tasks.hasTexts() {
-		timeout = textActionTimeout
-	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	message, err := do(d, ctx, args)
@@ -123,7 +132,7 @@ func (d *dashboard) serveAction(w http.ResponseWriter, r *http.Request, name str
 }
 
 // admitAction checks where a request comes from and who sends it, and reads its arguments.
-func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args arguments, err error) {
+func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request, maxBytes int64) (args arguments, err error) {
 	if err := d.origins.Check(r); err != nil {
 		return args, fmt.Errorf("%w: %v", errForbidden, err)
 	}
@@ -136,7 +145,7 @@ func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args ar
 	}
 	timed, stop := ingress.Body(w, r)
 	defer stop()
-	body := json.NewDecoder(http.MaxBytesReader(w, timed, maxActionBytes))
+	body := json.NewDecoder(http.MaxBytesReader(w, timed, maxBytes))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&args); err != nil {
 		return args, fmt.Errorf("%w: the body of the action: %v", consensus.ErrInvalid, err)

@@ -19,8 +19,8 @@ func TestAnActionAsksToReadValuesOnlyIfItSearchesThem(t *testing.T) {
 		}})
 
 		for body, want := range map[string][]Permission{
-			`{"name":"q","tasks":{"state":"dead"}}`:                             {Operate},
-			`{"name":"q","tasks":{"state":"dead","error":"refused","limit":1}}`: {Operate, ReadValues},
+			`{"name":"q","tasks":{"state":"dead"}}`:                   {Operate},
+			`{"name":"q","tasks":{"state":"dead","error":"refused"}}`: {Operate, ReadValues},
 		} {
 			asked = nil
 			send(c, http.MethodPost, marker+"action/tasks.delete", body, "Content-Type", "application/json")

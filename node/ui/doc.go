@@ -36,5 +36,5 @@
 //   - The history keeps 20 terms for each of 500 elections. It samples the 100 most contended and those
 //     on an open page. Terms between two samples are only counted.
 //   - The last 1,000 events are kept, and a search shows the newest 200.
-//   - The doctor's findings are renewed every 10 s.
+//   - The doctor's findings are renewed every 10 s, and at once when a node fails or the leader changes.
 package ui

@@ -2,9 +2,11 @@ package ui
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
@@ -60,13 +62,13 @@ type overviewView struct {
 }
 
 func (d *dashboard) overview(ctx context.Context, r request) (any, error) {
-	found := r.visibleDiagnosis(d.recorder.doctor.latest(ctx))
 	s, err := d.node.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	last := d.recorder.latest()
 	members, state := slices.Collect(d.node.Members()), last.state
+	found := r.visibleDiagnosis(d.recorder.doctor.latest(ctx, symptomsOf(s.Leader, members, last.dead)))
 	return overviewView{
 		Raft: s, Members: list[membership.Member]{Rows: members[:min(len(members), maxMembers)], Total: len(members)},
 		Locks: state.Locks.Used, Sessions: state.Sessions.Total, Queues: state.Queues.Total, Limits: state.Limits,
@@ -87,6 +89,12 @@ func (d *dashboard) demote(ctx context.Context, a arguments) (string, error) {
 	return "Demoted " + a.Node + " to standby", d.node.Admin().Demote(ctx, a.Node)
 }
 
+// remove is offered for a node that is down, so it refuses one that has come back.
 func (d *dashboard) remove(ctx context.Context, a arguments) (string, error) {
+	for m := range d.node.Members() {
+		if m.Name == a.Node && m.State == membership.StateAlive {
+			return "", fmt.Errorf("node %s is alive again, so it was not removed", display.Quote(a.Node))
+		}
+	}
 	return "Removed " + a.Node + " from Raft", d.node.Admin().Remove(ctx, a.Node)
 }

@@ -2,15 +2,22 @@ package ui
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
-const listedSagas = 20 // each costs two reads
+const (
+	listedSagas    = 20 // each costs two reads
+	redrivesAtOnce = 64 // so that they share commits
+)
 
 func (d *dashboard) sagas(ctx context.Context, r request) (any, error) {
 	if err := d.needLeader(ctx, "sagas"); err != nil {
@@ -77,9 +84,39 @@ func (d *dashboard) abortSaga(ctx context.Context, a arguments) (string, error) 
 	return fmt.Sprintf("Aborted run %s of saga %s", a.ID, a.Name), saga.Inspect(d.node).Abort(ctx, a.Name, a.ID, a.reason())
 }
 
+// redriveSagaRuns redrives those of the named runs that are still stuck.
 func (d *dashboard) redriveSagaRuns(ctx context.Context, a arguments) (string, error) {
-	n, err := saga.Inspect(d.node).RedriveAll(ctx, a.Name)
-	return fmt.Sprintf("Redrove %s of saga %s", display.Count(n, "run"), a.Name), err
+	if len(a.Runs) == 0 {
+		return "", fmt.Errorf("%w: the action names no runs; reload the page", consensus.ErrInvalid)
+	}
+
+	n := 0
+	var failure error
+	for batch := range slices.Chunk(a.Runs, redrivesAtOnce) {
+		results := make([]error, len(batch))
+		var sent sync.WaitGroup
+		for i, id := range batch {
+			sent.Go(func() { results[i] = saga.Inspect(d.node).Redrive(ctx, a.Name, id) })
+		}
+		sent.Wait()
+
+		for _, err := range results {
+			if err == nil {
+				n++
+			} else if !errors.Is(err, saga.ErrNotStuck) && !errors.Is(err, saga.ErrNotFound) && !errors.Is(err, saga.ErrDamaged) {
+				failure = err
+			}
+		}
+		if failure != nil {
+			return "", fmt.Errorf("after %s: %w", display.Count(n, "run"), failure)
+		}
+	}
+
+	message := fmt.Sprintf("Redrove %s of saga %s", display.Count(n, "run"), a.Name)
+	if n < len(a.Runs) {
+		message += fmt.Sprintf(". Skipped %d: no longer stuck, or damaged", len(a.Runs)-n)
+	}
+	return message, nil
 }
 
 func (d *dashboard) forceSagaUndo(ctx context.Context, a arguments) (string, error) {

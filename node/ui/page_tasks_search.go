@@ -42,17 +42,17 @@ func (d *dashboard) searchOf(r request) (inspect.Search, error) {
 	}
 
 	s := r.search()
-	fields := map[string]*string{"key": &s.Key, "error": &s.Err, "payload": &s.Payload}
+	fields := map[string]*string{"key": &s.Key, "error": &s.Err, "payload": &s.Payload, "exact": &s.ErrDigest}
 	for name, values := range texts {
 		field, ok := fields[name]
 		if !ok || len(values) != 1 || values[0] == "" {
-			return inspect.Search{}, fmt.Errorf("%w: the header %s takes key, error and payload, each once and not empty",
+			return inspect.Search{}, fmt.Errorf("%w: the header %s takes key, error, exact and payload, each once and not empty",
 				consensus.ErrInvalid, searchHeader)
 		}
 		*field = values[0]
 	}
 
-	if (s.Err != "" || s.Payload != "") && !r.readValues {
+	if (s.Err != "" || s.ErrDigest != "" || s.Payload != "") && !r.readValues {
 		return inspect.Search{}, errTextsNeedValues
 	}
 	return s, nil
@@ -80,15 +80,32 @@ func (d *dashboard) searchTasks(ctx context.Context, r request) (any, error) {
 	return d.listTasks(ctx, r, s)
 }
 
-// countTasks counts the matches of a search. It leaves out their errors, because a search by key needs no permission.
+// countView is a part of a count. It has no errors, because a search by key needs no permission.
+type countView struct {
+	Tasks    int    `json:"tasks"`
+	Seen     string `json:"seen,omitempty"` // which they are, for an action on them
+	Examined int    `json:"examined"`
+	Next     string `json:"next,omitempty"`
+}
+
+// countTasks counts the matches of a search.
 func (d *dashboard) countTasks(ctx context.Context, r request) (any, error) {
 	s, err := d.searchOf(r)
 	if err != nil {
 		return nil, err
 	}
+	return d.count(ctx, r, s)
+}
 
+// identifyTasks is countTasks for all tasks in some states.
+func (d *dashboard) identifyTasks(ctx context.Context, r request) (any, error) {
+	return d.count(ctx, r, r.search())
+}
+
+func (d *dashboard) count(ctx context.Context, r request, s inspect.Search) (countView, error) {
+	s.Identify = true
 	t, err := d.tally(ctx, r, s, d.queues.Tally)
-	return inspect.Tally{Tasks: t.Tasks, Examined: t.Examined, Next: t.Next}, err
+	return countView{Tasks: t.Tasks, Seen: t.Seen.String(), Examined: t.Examined, Next: t.Next}, err
 }
 
 // countUnsearched counts the finished tasks that a search by payload misses, because their payloads were not kept.
@@ -100,6 +117,16 @@ func (d *dashboard) countUnsearched(ctx context.Context, r request) (any, error)
 	return d.tally(ctx, r, s, d.queues.Unsearched)
 }
 
+type errorsView struct {
+	inspect.Tally
+	Errors []errorRow `json:"errors"`
+}
+
+type errorRow struct {
+	inspect.ErrorCount
+	Exact string `json:"exact"` // the text of that name in a search finds only this error
+}
+
 // countErrors counts the errors of the tasks in some states. With "failing" it leaves out the tasks whose last attempt
 // has not failed.
 func (d *dashboard) countErrors(ctx context.Context, r request) (any, error) {
@@ -109,7 +136,13 @@ func (d *dashboard) countErrors(ctx context.Context, r request) (any, error) {
 
 	s := r.search()
 	s.Failing = r.Has("failing")
-	return d.tally(ctx, r, s, d.queues.Tally)
+	t, err := d.tally(ctx, r, s, d.queues.Tally)
+
+	v := errorsView{Tally: t}
+	for _, e := range t.Errors {
+		v.Errors = append(v.Errors, errorRow{e, e.Digest()})
+	}
+	return v, err
 }
 
 func (d *dashboard) tally(ctx context.Context, r request, s inspect.Search, count inspect.TallyFunc) (inspect.Tally, error) {

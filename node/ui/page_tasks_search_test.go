@@ -154,7 +154,7 @@ func TestTextsNeedThePermissionToReadValues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
-		q, _ := settleOrders(t, n, "hunter2")
+		q, ids := settleOrders(t, n, "hunter2")
 		c := newClient(t, n, Config{Authorize: func(_ *http.Request, p Permission) error {
 			if p == ReadValues {
 				return errors.New("no values")
@@ -166,6 +166,7 @@ func TestTextsNeedThePermissionToReadValues(t *testing.T) {
 		for _, view := range []string{"search?queue=orders", "count?queue=orders"} {
 			require.Equal(t, http.StatusForbidden, c.search(view, "error=h").Code, view)
 			require.Equal(t, http.StatusForbidden, c.search(view, "payload=i").Code, view)
+			require.Equal(t, http.StatusForbidden, c.search(view, "exact=0").Code, view)
 
 			byKey := c.search(view, "key=order/0")
 			require.Equal(t, http.StatusOK, byKey.Code, view)
@@ -174,13 +175,13 @@ func TestTextsNeedThePermissionToReadValues(t *testing.T) {
 
 		for _, action := range []string{"tasks.run", "tasks.redrive", "tasks.cancel", "tasks.delete"} {
 			for _, text := range []string{`"error":"h"`, `"payload":"i"`} {
-				w := c.post(action, `{"name":"orders","tasks":{"state":"dead","limit":1,`+text+`}}`)
+				w := c.post(action, `{"name":"orders","tasks":{"seen":["`+ids[0]+`"],`+text+`}}`)
 				require.Equal(t, http.StatusForbidden, w.Code, "%s %s", action, text)
 			}
 		}
 		require.Equal(t, 1, deadLettersOf(t, q))
 
-		byKey := c.post("tasks.delete", `{"name":"orders","tasks":{"state":"dead","key":"order/0","limit":1}}`)
+		byKey := c.post("tasks.delete", `{"name":"orders","tasks":{"key":"order/0","seen":["`+ids[0]+`"]}}`)
 		require.Contains(t, byKey.Body.String(), "Deleted 1 task ")
 	})
 }
@@ -196,25 +197,25 @@ func TestAnActionByTextStaysWithinItsFilterAndItsCount(t *testing.T) {
 			return c.post(action, `{"name":"orders","tasks":{`+selection+`}}`)
 		}
 
+		all := `"seen":["` + strings.Join(ids, `","`) + `"]`
 		for _, refused := range []string{
-			`"error":"","limit":4`, `"payload":"","limit":4`, `"key":"","limit":4`, `"error":null,"limit":4`,
-			`"error":"secret"`, `"error":"secret","limit":-1`, `"key":"secret\n","limit":4`,
-			`"error":"` + strings.Repeat("secret", 50) + `","limit":4`,
+			`"error":"secret"`, `"error":"secret","seen":[]`, `"seen":[""]`, all + `,"ids":["` + ids[0] + `"]`,
+			all + `,"key":"secret\n"`, all + `,"error":"` + strings.Repeat("secret", 50) + `"`,
 		} {
 			require.Equal(t, http.StatusBadRequest, change("tasks.delete", `"state":"dead",`+refused).Code, refused)
 		}
 		for _, nothing := range []string{
-			`"state":"dead","error":"secret","limit":0`, `"state":"dead","payload":"secret","limit":4`,
-			`"state":"ready","error":"secret","limit":4`, `"ids":["` + ids[0] + `"],"error":"secret"`,
+			all + `,"payload":"secret"`, all + `,"state":"ready","error":"secret"`, `"ids":["` + ids[0] + `"],"error":"secret"`,
 		} {
 			require.Contains(t, change("tasks.delete", nothing).Body.String(), "Deleted 0 tasks", nothing)
 		}
 		require.Equal(t, 4, deadLettersOf(t, q))
 
-		const two = `"state":"dead","error":"secret","limit":2`
-		require.Contains(t, change("tasks.redrive", two).Body.String(), "Redrove 2 tasks")
-		require.Contains(t, change("tasks.delete", two).Body.String(), "Deleted 1 task of queue orders. Skipped 1")
-		require.Contains(t, change("tasks.cancel", `"state":"ready","payload":"m-2","limit":2`).Body.String(), "Cancelled 1 task")
+		const dead = `"state":"dead","error":"secret","seen":`
+		require.Contains(t, change("tasks.redrive", dead+`["`+ids[1]+`","`+ids[2]+`"]`).Body.String(), "Redrove 2 tasks")
+		require.Contains(t, change("tasks.delete", dead+`["`+ids[2]+`","`+ids[3]+`"]`).Body.String(),
+			"Deleted 1 task of queue orders. Skipped 1")
+		require.Contains(t, change("tasks.cancel", all+`,"state":"ready","payload":"m-2"`).Body.String(), "Cancelled 1 task")
 		for state, want := range map[string]string{"dead": ids[0], "ready": ids[1], "cancelled": ids[2]} {
 			require.Equal(t, []string{want}, idsOf(read[tasksView](c, "tasks?queue=orders&state="+state)), state)
 		}

@@ -30,14 +30,16 @@ func TestBulkActionsChangeOnlyTheSelection(t *testing.T) {
 		require.Equal(t, []string{"b", `"private"`}, []string{newest.FairKey, newest.Payload.Text})
 
 		require.Equal(t, http.StatusBadRequest, c.post("tasks.delete", `{"name":"mail","tasks":{"ids":[]}}`).Code)
-		require.Contains(t, c.post("tasks.cancel", `{"name":"mail","tasks":{"state":"ready","key":"a"}}`).Body.String(), "Cancelled 2 tasks")
+		require.Equal(t, http.StatusBadRequest, c.post("tasks.delete", `{"name":"mail","tasks":{"state":"ready"}}`).Code)
+		ready := `"seen":["` + read[countView](c, "identify?queue=mail&state=ready").Seen + `"]`
+		require.Contains(t, c.post("tasks.cancel", `{"name":"mail","tasks":{`+ready+`,"key":"a"}}`).Body.String(), "Cancelled 2 tasks")
 		one := `{"name":"mail","tasks":{"ids":["` + newest.ID + `"]}}`
 		require.Contains(t, c.post("tasks.redrive", one).Body.String(), "Skipped 1")
 		require.Contains(t, c.post("tasks.delete", one).Body.String(), "Deleted 1 task ")
 	})
 }
 
-func TestARedriveInASagasQueueNamesTheRepair(t *testing.T) {
+func TestARedriveInASagasQueueIsRefusedAndNamesTheRepair(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
@@ -49,10 +51,10 @@ func TestARedriveInASagasQueueNamesTheRepair(t *testing.T) {
 			id, err := q.Submit(t.Context(), 1, workqueue.Deadline(time.Now().Add(-time.Hour)))
 			require.NoError(t, err)
 
-			for _, action := range []string{"task.redrive", "tasks.redrive", "queue.redrive"} {
-				answer := c.post(action, `{"name":"`+queue+`","id":"`+string(id)+`","tasks":{"state":"dead"}}`).Body.String()
-				require.Contains(t, answer, "Redrove")
-				require.Equal(t, ofSaga, strings.Contains(answer, "clatter sagas redrive --all orders"), answer)
+			for _, action := range []string{"task.redrive", "tasks.redrive"} {
+				w := c.post(action, `{"name":"`+queue+`","id":"`+string(id)+`","tasks":{"seen":["`+string(id)+`"]}}`)
+				require.Equal(t, ofSaga, w.Code != http.StatusOK, w.Body)
+				require.Equal(t, ofSaga, strings.Contains(w.Body.String(), "clatter sagas redrive --all orders"), w.Body)
 			}
 		}
 	})

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/doctor"
 )
@@ -24,11 +26,39 @@ type diagnosis struct {
 	Err      string            `json:"err,omitempty"`
 
 	Delays map[string]time.Duration `json:"scheduling_delays_ns"` // by node, of those that report one
+
+	// Outdated is set if the overview shows other symptoms than it did when the examination began.
+	Outdated bool `json:"outdated,omitempty"`
+	symptoms symptoms
+}
+
+// symptoms are the figures of the overview that a diagnosis must not contradict.
+type symptoms struct {
+	leader    string
+	failed    string // the names of the failed nodes
+	deadTasks bool
+}
+
+func symptomsOf(leader string, members []membership.Member, dead *deadCount) symptoms {
+	var failed []string
+	for _, m := range members {
+		if m.State == membership.StateFailed {
+			failed = append(failed, m.Name)
+		}
+	}
+	slices.Sort(failed)
+	return symptoms{leader: leader, failed: strings.Join(failed, "\n"), deadTasks: dead != nil && dead.Tasks > 0}
+}
+
+// examination is a request to the examiner.
+type examination struct {
+	symptoms symptoms
+	done     chan struct{}
 }
 
 // examiner runs the doctor while somebody looks at the overview. All visitors share its results.
 type examiner struct {
-	wanted chan chan struct{} // takes a channel to close after an examination, unless one is running
+	wanted chan examination // takes none while one is running
 	last   atomic.Pointer[diagnosis]
 }
 
@@ -37,9 +67,11 @@ func (x *examiner) run(ctx context.Context, n *node.Node) {
 		select {
 		case <-ctx.Done():
 			return
-		case done := <-x.wanted:
-			x.last.Store(examine(ctx, doctor.New(n)))
-			close(done)
+		case e := <-x.wanted:
+			found := examine(ctx, doctor.New(n))
+			found.symptoms = e.symptoms
+			x.last.Store(found)
+			close(e.done)
 		}
 	}
 }
@@ -58,12 +90,12 @@ func examine(ctx context.Context, d *doctor.Doctor) *diagnosis {
 	return &found
 }
 
-// latest returns the last diagnosis. If that is old, it starts an examination and waits briefly.
-func (x *examiner) latest(ctx context.Context) diagnosis {
-	if last := x.last.Load(); last == nil || time.Since(last.Time) >= examineEvery {
+// latest returns the last diagnosis. If that is old or of other symptoms, it starts an examination and waits briefly.
+func (x *examiner) latest(ctx context.Context, now symptoms) diagnosis {
+	if last := x.last.Load(); last == nil || last.symptoms != now || time.Since(last.Time) >= examineEvery {
 		done := make(chan struct{})
 		select {
-		case x.wanted <- done:
+		case x.wanted <- examination{now, done}:
 			select {
 			case <-done:
 			case <-time.After(examineWait):
@@ -72,7 +104,10 @@ func (x *examiner) latest(ctx context.Context) diagnosis {
 		case <-time.After(10 * time.Millisecond): // for a recorder that has only just started
 		}
 	}
-	return *cmp.Or(x.last.Load(), &diagnosis{})
+
+	found := *cmp.Or(x.last.Load(), &diagnosis{})
+	found.Outdated = found.symptoms != now
+	return found
 }
 
 // visibleDiagnosis hides the error texts and names that may quote values.

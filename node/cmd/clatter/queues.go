@@ -165,6 +165,11 @@ func queuesResumeCommand(a *app) *cobra.Command {
 	}
 }
 
+// hasGrown reports whether a queue has more to lose than it had.
+func hasGrown(before, now *inspect.Queue) bool {
+	return unfinishedTasks(now)+now.Dead > unfinishedTasks(before)+before.Dead || now.Schedules > before.Schedules
+}
+
 func queuesDeleteCommand(a *app) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
@@ -192,6 +197,15 @@ func queuesDeleteCommand(a *app) *cobra.Command {
 
 			ctx, cancel = a.bounded(ctx)
 			defer cancel()
+			if force && !a.yes { // the answer took time
+				now, err := in.Queue(ctx, q.Name)
+				if err != nil {
+					return err
+				}
+				if hasGrown(&q.Queue, &now.Queue) {
+					return withExit(exitConflict, fmt.Errorf("queue %s has got more tasks or schedules, so it was not deleted", name))
+				}
+			}
 			if err := in.Delete(ctx, q.Name, force); err != nil {
 				return err
 			}

@@ -42,14 +42,12 @@ func TestASearchByKeyPrintsNothingBesideItsJSON(t *testing.T) {
 	})
 }
 
-func TestARedriveInTheQueueOfASagaPrintsNothingBesideItsJSON(t *testing.T) {
+func TestARedriveInTheQueueOfASagaIsRefused(t *testing.T) {
 	onPlatform(t, func(p *platform) {
 		const queue = "clatter.saga/orders"
 		m := newMailRig(p)
 		m.exits(exitOK, "tasks", "submit", "--create", queue, "1")
 
-		require.Contains(p, m.exits(exitOK, "tasks", "redrive", queue, "--all", "-y").stderr, "clatter sagas redrive")
-		r := m.exits(exitOK, "tasks", "redrive", queue, "--all", "-y", "-o=json")
-		require.True(p, json.Valid([]byte(r.stdout+r.stderr)), "%s%s", r.stdout, r.stderr)
+		require.Contains(p, m.exits(exitUsage, "tasks", "redrive", queue, "--all", "-y").stderr, "clatter sagas redrive")
 	})
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,8 @@ type taskSelection struct {
 
 	purge, redrive bool // these changes leave some of the selected tasks alone
 
-	confirmed int // the most tasks that a change by text may affect; see confirmMatches
+	counted bool         // the change may affect only the tasks in seen
+	seen    inspect.Seen // see countSweep
 }
 
 // byText reports whether the selection searches errors or payloads.
@@ -194,41 +196,42 @@ func (s *taskSelection) describe(ids []string) string {
 
 // sweep changes the selected tasks and reports the result; see reportSweep.
 func (a *app) sweep(ctx context.Context, in *inspect.Inspector, s *taskSelection, args []string, verb, otherwise string,
-	change taskChange,
+	change inspect.Change,
 ) error {
 	obstacles := a.obstacles(ctx, in, s, args)
-	n, err := a.applyChange(ctx, s, args[0], change)
+	n, err := a.applyChange(ctx, in, s, args[0], change)
 	if err != nil {
 		return err
 	}
 	return a.reportSweep(s, verb, args[0], n, obstacles, otherwise)
 }
 
-// taskChange changes the tasks of a queue that a filter selects, and returns how many.
-type taskChange func(ctx context.Context, queue string, f workqueue.Filter) (int, error)
+// countedChangeWait is the default of --timeout for a change of counted tasks, which may be a whole queue.
+const countedChangeWait = time.Hour
 
-// textChangeWait is the default of --timeout for a change by text, which is one call that searches the whole queue.
-const textChangeWait = time.Hour
-
-// applyChange calls change with the selection. A change by text is limited to the confirmed number of tasks.
-func (a *app) applyChange(ctx context.Context, s *taskSelection, queue string, change taskChange) (int, error) {
-	if !s.byText() {
+// applyChange calls change with the selection. If the tasks were counted, it takes no others.
+func (a *app) applyChange(ctx context.Context, in *inspect.Inspector, s *taskSelection, queue string, change inspect.Change) (int, error) {
+	if !s.counted {
 		ctx, cancel := a.bounded(ctx)
 		defer cancel()
 		return change(ctx, queue, s.Filter)
 	}
-	if s.confirmed == 0 { // as a Limit, it would mean all
+	if len(s.seen) == 0 {
 		return 0, nil
 	}
 
-	bar := a.newTaskProgress("Changing " + countOf(s.confirmed, "task"))
-	defer bar.end()
-	ctx, cancel := a.boundedBy(ctx, textChangeWait)
-	defer cancel()
+	n := min(len(s.seen), cmp.Or(s.Limit, len(s.seen)))
+	if s.redrive { // a task that stays dead does not count toward the limit
+		change = in.RedriveSeen(s.seen)
+	} else {
+		change = s.seen[:n].Confine(change)
+	}
 
-	filter := s.Filter
-	filter.Limit = s.confirmed
-	return change(ctx, queue, filter)
+	bar := a.newTaskProgress("Changing " + countOf(n, "task"))
+	defer bar.end()
+	ctx, cancel := a.boundedBy(ctx, countedChangeWait)
+	defer cancel()
+	return change(ctx, queue, s.Filter)
 }
 
 // obstacles says for each named task that the selection will miss why that is. It is called before
@@ -312,8 +315,8 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 		if expired {
 			s.States = []string{"expired"}
 		}
-		if note := inspect.RedriveNote(args[0]); note != "" && !a.wantsJSON() {
-			a.note("%s", note)
+		if err == nil {
+			err = inspect.CheckRedrive(args[0])
 		}
 		if err == nil && (len(s.IDs) == 0 || s.byText()) {
 			err = a.confirmSweep(ctx, in, &s, "Redrive", args)
@@ -322,13 +325,13 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 			return err
 		}
 
-		selected := s.confirmed // only for the note
-		if !s.byText() {
+		selected := len(s.seen) // only for the note
+		if !s.counted {
 			page, _ := a.searchTasks(ctx, in, args[0], s.search(args[1:], inspect.MaxPage))
 			selected = len(page.Tasks)
 		}
 		obstacles := a.obstacles(ctx, in, &s, args)
-		n, err := a.applyChange(ctx, &s, args[0], in.Redrive)
+		n, err := a.applyChange(ctx, in, &s, args[0], in.Redrive)
 		if err != nil {
 			return err
 		}

@@ -25,24 +25,6 @@ func (f atQuestion) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestAChangeByTextStopsAtTheConfirmedCount(t *testing.T) {
-	onPlatform(t, func(p *platform) {
-		m := newMailRig(p)
-		m.attempt("a", dies("refused"))
-		keyboard, tty := openTerminal(p.T)
-
-		var later string
-		answer := atQuestion(func() {
-			later = m.attempt("b", dies("refused"))
-			_, err := io.WriteString(keyboard, "y\n")
-			require.NoError(p, err)
-		})
-		require.Equal(p, exitOK, m.runOn(p.Context(), tty, io.Discard, answer, "tasks", "purge", "mail", "--error=refused"))
-		require.Equal(p, []string{later}, m.kept("dead"))
-		require.NoError(p, tty.Close())
-	})
-}
-
 func TestALongSearchShowsProgressAndOutlastsTheTimeout(t *testing.T) {
 	testsize.Large(t)
 	onPlatform(t, func(p *platform) {

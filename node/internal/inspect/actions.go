@@ -72,6 +72,9 @@ func (in *Inspector) Cancel(ctx context.Context, queue, id, reason string) error
 
 // Redrive runs dead tasks again and returns how many, also with an error.
 func (in *Inspector) Redrive(ctx context.Context, queue string, f workqueue.Filter) (n int, err error) {
+	if err := CheckRedrive(queue); err != nil {
+		return 0, err
+	}
 	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
 		n, err = q.Redrive(ctx, f)
 		return err
@@ -117,12 +120,12 @@ func (in *Inspector) RunAllNow(ctx context.Context, queue string, f workqueue.Fi
 // StaysDead says why Redrive may skip a dead task that is named by its ID.
 const StaysDead = "a predecessor has not succeeded (redrive that first), or another task has the unique key"
 
-// RedriveNote returns what an operator must know after a Redrive in a saga's queue, or "" for any other queue.
-func RedriveNote(queue string) string {
+// CheckRedrive refuses a redrive in a saga's queue, where it would continue no run.
+func CheckRedrive(queue string) error {
 	if advice, ok := deathlog.SagaAdvice(queue); ok {
-		return "The task of a stuck saga run dies again with its old error. Instead, " + advice
+		return invalid("queue %s belongs to a saga, and the task of a stuck run would only die again; %s", display.Quote(queue), advice)
 	}
-	return ""
+	return nil
 }
 
 // Pause keeps the tasks of a queue from starting.

@@ -61,8 +61,8 @@ func parseRate(text string) (r workqueue.Rate, err error) {
 	starts, period, hasPeriod := strings.Cut(text, "/")
 	r.Starts, err = parseLimit("rate", starts)
 	counted := r.Starts != 0 && r.Starts != workqueue.Unlimited
-	if err != nil || (!counted && !hasPeriod) {
-		return r, err
+	if err == nil && !counted && !hasPeriod {
+		return r, nil
 	}
 	period = strings.TrimSpace(period)
 	r.Per = ratePeriods[period]
@@ -70,7 +70,8 @@ func parseRate(text string) (r workqueue.Rate, err error) {
 		r.Per, err = time.ParseDuration(period)
 	}
 	if err != nil || r.Per <= 0 || !counted {
-		return r, invalid("rate %s: give the starts and a period with its unit, such as 10/s, 100/5m or 1000/day", display.Quote(text))
+		return r, invalid(`rate %s: give the starts and a period with its unit, such as 10/s, 100/5m or 1000/day, or "unlimited"; `+
+			"to start no tasks, pause the queue", display.Quote(text))
 	}
 	return r, nil
 }

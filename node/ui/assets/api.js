@@ -67,11 +67,11 @@ export const get = (view, params, signal, headers) => request('api/' + view + qu
 /**
  * Performs an action and returns the answer. It waits a little longer than the server allows the action.
  * @param {string} action such as "queue.pause"
- * @param {{tasks?: {error?: string, payload?: string}}} body
+ * @param {Object} body
  * @returns {Promise<object>}
  */
 export function post(action, body) {
   const options = {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)};
-  const byText = Boolean(body?.tasks?.error || body?.tasks?.payload);
-  return request('action/' + action, options, byText ? 610_000 : 30_000);
+  const bulk = /^(tasks|runs)\./.test(action);
+  return request('action/' + action, options, bulk ? 610_000 : 30_000);
 }

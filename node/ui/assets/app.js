@@ -10,6 +10,7 @@ import {get} from './api.js';
 import {h, patch, visible} from './dom.js';
 import {clock, plural} from './format.js';
 import {icon} from './icons.js';
+import {watchingButtons} from './misclicks.js';
 import {href, route, state} from './state.js';
 import {badge, empty, notice} from './widgets.js';
 
@@ -44,7 +45,6 @@ const missing = {title: 'Page not found', load: async () => ({}), view: () => em
 const INTERVAL = 1000, MAX_REST = 10_000;
 
 let shown = {}; // the route on the screen, with its data or error
-let offline = null; // why the status could not be read
 let paused = false, timer, generation = 0;
 
 // A route's subject is what its page is about. Other parameters only filter, so the old content
@@ -67,9 +67,9 @@ async function refresh(routine) {
     }
   }
   const status = get('status').then(s => {
-    Object.assign(state, {status: s, now: Date.parse(s.time)});
-    offline = null;
-  }, err => { offline = err; });
+    if (state.status?.read_values && !s.read_values) shown.data = null; // it may have values
+    Object.assign(state, {status: s, now: Date.parse(s.time), offline: null});
+  }, err => { state.offline = err; });
   const slow = setTimeout(render, INTERVAL); // a lost quorum shows even while the page's data does not come
   const began = performance.now(), rested = routine !== true || !(began < shown.restUntil);
   const loaded = data => ({data, error: null, restUntil: data.stale ? 0 : began + Math.min(5 * (performance.now() - began), MAX_REST)});
@@ -83,7 +83,7 @@ async function refresh(routine) {
 }
 
 function notices() {
-  const s = state.status;
+  const {status: s, offline} = state;
   if (offline) return notice('bad', 'Disconnected.', offline.message, s && ` This page shows the state at ${clock(s.time)}.`);
   if (!s) return null;
   return [
@@ -101,7 +101,7 @@ function notices() {
 }
 
 function health(s) {
-  if (offline) return badge('Disconnected', 'bad');
+  if (state.offline) return badge('Disconnected', 'bad');
   if (!s.quorum) return badge('No quorum', 'bad');
   return s.tolerates ? badge(`Quorum · tolerates ${plural(s.tolerates, 'failure')}`, 'good') : badge('Quorum · no failure tolerated', 'warn');
 }
@@ -125,7 +125,9 @@ function togglePause() {
   refresh();
 }
 
-function render() {
+const render = () => watchingButtons(draw);
+
+function draw() {
   const {page, name, params, data} = shown, s = state.status, ready = s && data;
   const title = typeof page.title === 'function' ? page.title(params) : page.title;
   document.title = visible([s && !s.quorum && 'No quorum', title, s?.cluster, 'clatter'].filter(Boolean).join(' · '));
@@ -147,7 +149,7 @@ function render() {
         h('div', page.parent && h('a.crumb', {href: href(page.parent)}, pages.get(page.parent).title), h('h1', {tabindex: -1}, title)),
         h('div.tools', ready && page.tools?.(data, params), s && health(s))),
       notices(),
-      h('div.page', {key: shown.subject}, ready ? page.view(data, params) : !shown.error && !offline && empty('Loading…'))));
+      h('div.page', {key: shown.subject}, ready ? page.view(data, params) : !shown.error && !state.offline && empty('Loading…'))));
 }
 
 Object.assign(state, {refresh, render});

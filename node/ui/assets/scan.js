@@ -5,7 +5,7 @@ import {count} from './format.js';
 import {state} from './state.js';
 import {meter} from './widgets.js';
 
-/** @typedef {{key?: string, error?: string, payload?: string}} Texts */
+/** @typedef {{key?: string, error?: string, exact?: string, payload?: string}} Texts "exact" stands for one counted error */
 
 const HEADER = 'Clatter-Search';
 

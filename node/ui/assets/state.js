@@ -3,10 +3,11 @@ import {queryString} from './api.js';
 
 export const state = {
   status: null, // the last answer of the "status" view
+  offline: null, // why the status could not be read
   now: Date.now(), // the server's clock at that answer
   taskChanges: 0, // actions on tasks so far; what was counted before the last one is out of date
   // These are set by app.js.
-  refresh() {}, // loads the page again
+  async refresh() {}, // loads the page again
   render() {}, // draws it with the data that it has
 };
 
@@ -22,3 +23,6 @@ export function hrefWith(changes) {
   const {name, params} = route();
   return href(name, {...params, ...changes});
 }
+
+// Without the permission to read values, the locks of once.Do are all listed under one name, which has no page.
+export const isHiddenLock = name => !state.status.read_values && name.startsWith('clatter.once/');

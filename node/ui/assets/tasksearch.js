@@ -1,6 +1,7 @@
 // The search of a queue's page. It runs once for each filter: a refresh reads only the tasks that it has found.
 //
 // The filter is in the route, whose fragment the browser sends to no server.
+import {get} from './api.js';
 import {getPart, Scan} from './scan.js';
 import {hrefWith, route, state} from './state.js';
 
@@ -13,6 +14,7 @@ import {hrefWith, route, state} from './state.js';
  * @typedef {Object} Search
  * @property {Filter} filter
  * @property {number} changes state.taskChanges when it began
+ * @property {boolean} values whether the user could read values then
  * @property {boolean} repeated it follows an action, and was not submitted by the user
  * @property {Scan} listing finds the rows of one page
  * @property {string} page the order and the cursor of that page
@@ -23,6 +25,7 @@ import {hrefWith, route, state} from './state.js';
  * @property {boolean} [trimmed] the key was typed with spaces around it
  * @property {Scan} [counting] counts the matches, if one page does not hold them all
  * @property {number} [matches] set only once all are counted
+ * @property {string[]} [seen] names the matches that were counted, for an action on them
  * @property {boolean} [onePage] the listing has gone through the whole queue
  * @property {Scan} [auditing] counts the finished tasks whose payloads could not be searched
  * @property {number} [unsearched] set only once all those are counted
@@ -52,8 +55,8 @@ let search = null;
  * @param {Object<string, string>} params
  * @returns {Filter}
  */
-export function filterOf({name, state: tab, text, error, payload}) {
-  const texts = Object.fromEntries(Object.entries({key: text, error, payload}).filter(([, value]) => value));
+export function filterOf({name, state: tab, text, error, exact, payload}) {
+  const texts = Object.fromEntries(Object.entries({key: text, error, exact: error && exact, payload}).filter(([, value]) => value));
   return {queue: name, state: tab || undefined, texts};
 }
 
@@ -86,9 +89,10 @@ addEventListener('hashchange', () => {
 export function searchFor(params) {
   const filter = filterOf(params), {order = 'newest', after} = params, page = JSON.stringify([order, after]);
   const repeated = Boolean(search) && sameFilter(search.filter, filter);
-  if (!repeated || search.changes !== state.taskChanges) {
+  const changes = state.taskChanges, values = state.status.read_values;
+  if (!repeated || search.changes !== changes || search.values !== values) {
     forgetSearch();
-    search = {filter, repeated, changes: state.taskChanges};
+    search = {filter, repeated, changes, values};
   }
 
   if (search.page !== page) {
@@ -122,10 +126,14 @@ async function list(s, scan, order, after) {
 
   s.onePage = !after && !s.next;
   if (s.onePage) s.matches = s.found.length;
-  else s.counting ??= new Scan(async counting => { s.matches = await countTasks('count', s.filter, counting); });
+  else s.counting ??= new Scan(async counting => {
+    ({tasks: s.matches, seen: s.seen} = await countTasks(s.filter, params => counting.part('count', params, s.filter.texts)));
+  });
 
   if (s.filter.texts.payload && !s.byID) {
-    s.auditing ??= new Scan(async auditing => { s.unsearched = await countTasks('unsearched', s.filter, auditing); });
+    s.auditing ??= new Scan(async auditing => {
+      s.unsearched = (await countTasks(s.filter, params => auditing.part('unsearched', params, s.filter.texts))).tasks;
+    });
   }
 }
 
@@ -147,42 +155,37 @@ async function findRows(s, scan, order, after) {
 }
 
 /**
- * @param {'count'|'unsearched'} view
- * @param {Filter} filter
- * @param {Scan} scan
- * @returns {Promise<number>}
+ * @typedef {{tasks: number, seen: string[]}} Count
+ *
+ * @param {{queue: string, state?: string}} filter
+ * @param {(params: Object) => Promise<Object>} read reads one part
+ * @returns {Promise<Count>}
  */
-async function countTasks(view, {queue, state: tab, texts}, scan) {
-  let tasks = 0, after;
-  do {
-    const part = await scan.part(view, {queue, state: statesOf(tab), after}, texts);
-    tasks += part.tasks;
-    after = part.next;
-  } while (after);
-  return tasks;
-}
-
-/**
- * matchesOthers searches again, and reports whether it finds a task that is not among the given ones.
- * @param {Filter} filter
- * @param {string[]} ids
- * @returns {Promise<boolean>}
- */
-export async function matchesOthers({queue, state: tab, texts}, ids) {
+async function countTasks({queue, state: tab}, read) {
+  const all = {tasks: 0, seen: []};
   let after;
   do {
-    const part = await getPart('search', {queue, state: statesOf(tab), after}, texts);
-    if (part.rows?.some(t => !ids.includes(t.id))) return true;
+    const part = await read({queue, state: statesOf(tab), after});
+    all.tasks += part.tasks;
+    if (part.seen) all.seen.push(part.seen);
     after = part.next;
   } while (after);
-  return false;
+  return all;
 }
 
-/** refreshRows reads the tasks that the search has found again, by their IDs. After a failure they stay as they are. */
+/** @type {(queue: string, tab: string, signal: AbortSignal) => Promise<Count>} */
+export const countTab = (queue, tab, signal) => countTasks({queue, state: tab}, params => get('identify', params, signal));
+
+/**
+ * refreshRows reads the tasks that the search has found again, by their IDs. After a failure they stay as they are,
+ * unless the user may no longer see them.
+ */
 export async function refreshRows() {
   if (!search?.found.length) return;
   const {filter: {queue, state: tab, texts}, current} = search, ids = search.found.map(t => t.id);
-  const part = await getPart('search', {queue, state: statesOf(tab), ids: ids.join()}, texts).catch(() => null);
+  const part = await getPart('search', {queue, state: statesOf(tab), ids: ids.join()}, texts).catch(err => {
+    if (err.status === 403 && search?.current === current) forgetSearch();
+  });
   if (!part) return;
 
   // Large payloads can end the answer early, and it then says nothing about the other tasks.

@@ -2,7 +2,7 @@
 // An owner is a session, so one that holds a lock while it waits for another appears on both sides.
 import {h} from './dom.js';
 import {clip} from './format.js';
-import {href} from './state.js';
+import {href, isHiddenLock} from './state.js';
 import {empty, nodeColor} from './widgets.js';
 
 const ROW = 44, BOX = 32;
@@ -55,5 +55,6 @@ export function waitGraph(locks, kind) {
     ]),
     !locks.length && h('text.heading', {x: total / 2, y: height / 2 + 13}, 'Nobody is waiting.'),
     owners('waiter', waiters), owners('holder', holders),
-    locks.map((l, i) => h('a', {key: l.name, href: href('lock', {name: l.name, kind})}, box('lock', y(i, locks), l.name, `${l.waiting} waiting`))));
+    locks.map((l, i) => h('a', {key: l.name, href: !isHiddenLock(l.name) && href('lock', {name: l.name, kind})},
+      box('lock', y(i, locks), l.name, `${l.waiting} waiting`))));
 }

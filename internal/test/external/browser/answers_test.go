@@ -164,13 +164,8 @@ func redriveOfTheListedTasks(t *testing.T, b *tab, n *node.Node) {
 	require.NoError(t, q.RunNow(t.Context(), unseen))
 	drain(t, q, bounce)
 	b.confirm("")
-	b.see("#toast .bad", "Nothing was redriven")
-	require.Equal(t, []string{"dead", "dead", "dead"}, states())
-
-	b.click("main button", "Redrive 3 matching")
-	b.confirm("")
-	b.succeeded("Redrove 2 tasks")
-	require.Equal(t, []string{"ready", "dead", "ready"}, states())
+	b.succeeded("Redrove 1 task")
+	require.Equal(t, []string{"dead", "dead", "ready"}, states())
 }
 
 func tasksWithoutPayloads(t *testing.T, b *tab, n *node.Node) {

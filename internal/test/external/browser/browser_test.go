@@ -160,7 +160,7 @@ func (b *tab) open(route string) {
 // press finds an element and clicks it in one step, so that a live update cannot come in between.
 func (b *tab) press(element string) {
 	b.t.Helper()
-	b.wait("(e => e && !e.disabled && (e.click(), true))(" + element + ")")
+	b.wait("(e => e && !e.disabled && !e.ariaDisabled && (e.click(), true))(" + element + ")")
 }
 
 func (b *tab) click(selector, text string) {

@@ -394,7 +394,7 @@ func (o *onCall) hostileTexts(t *testing.T, b *tab) {
 	b.open("queue?name=hostile")
 	b.click("main button", "Count errors")
 	b.click(errorRows+" a", hostile+"\n\\u202e")
-	b.see("main button:enabled", "Redrive 2 matching") // the first line of one error is a part of the other
+	b.see("main button:enabled", "Redrive 1 matching") // although the first line of this error is a part of the other
 	b.inspected("hostile")
 
 	// A key that really ends in a space is not trimmed.

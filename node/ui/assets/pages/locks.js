@@ -1,16 +1,25 @@
 import {action} from '../actions.js';
 import {get} from '../api.js';
 import {h} from '../dom.js';
-import {age, count, nanos} from '../format.js';
-import {href} from '../state.js';
+import {age, clip, count, nanos} from '../format.js';
+import {href, isHiddenLock} from '../state.js';
 import {waitGraph} from '../waitgraph.js';
 import {actionColumn, badge, card, mono, muted, nodeChip, pager, search, table, tabs} from '../widgets.js';
 
-export const revoke = l => l.holding > 0 && action('Revoke', 'lock.revoke', {name: l.name}, {
-  danger: true, reason: true, title: `Revoke ${l.name}?`,
-  text: 'Whoever holds the lock when you confirm is asked to release it, and its context ends a second later. ' +
-    'The lock passes on when it is released or its lease ends.',
-});
+/**
+ * revoke names the holders by their token, so that it cannot hit a later one. All readers have the same token.
+ * @param {Object} l a lock
+ */
+export function revoke({name, holding, holders}) {
+  if (!holding || isHiddenLock(name)) return null;
+  const names = holders.slice(0, 3).map(o => h('div', nodeChip(o.node), ' ', muted(clip(o.label ?? '', 200))));
+  return action('Revoke', 'lock.revoke', {name, tokens: holders.map(o => o.token)}, {
+    danger: true, reason: true, title: `Revoke ${name}?`,
+    text: `${holders[0].reading ? 'Each reader' : 'This holder'} is asked to release the lock, and its context ends a second later. ` +
+      'The lock passes on when it is released or its lease ends.',
+    details: [['Held by', [names, holding > 3 && muted(`+${count(holding - 3)}`)]]],
+  });
+}
 
 export const ownerFlags = o => [
   o.reading && badge('read'),
@@ -26,7 +35,7 @@ export const inOrder = (owners, total) => !total ? muted('–') : h('ol.order',
 function holders(l) {
   if (!l.holding) return muted(l.delay_ns ? `lock delay, ${nanos(l.delay_ns)} left` : 'free');
   const shown = l.holders.slice(0, 3);
-  return h('div.inline', shown.map(o => [nodeChip(o.node), l.holding === 1 && muted(o.label), ownerFlags(o)]),
+  return h('div.inline', shown.map(o => [nodeChip(o.node), l.holding === 1 && h('span.muted.wrapped', o.label), ownerFlags(o)]),
     l.holding > 3 && muted(`+${count(l.holding - 3)}`));
 }
 
@@ -56,7 +65,7 @@ export default {
     card('Wait graph', {note: 'The longest queues. A number is a place in the queue.'}, waitGraph(data.contended ?? [], kind)),
     card('Held or waited for', {note: inUse(data, {prefix, after}), tools: search('prefix', 'Name begins with')},
       table(data.rows, [
-        ['Name', l => h('a.name', {href: href('lock', {name: l.name, kind})}, l.name)],
+        ['Name', l => isHiddenLock(l.name) ? h('span.name', l.name) : h('a.name', {href: href('lock', {name: l.name, kind})}, l.name)],
         ['Holder', holders],
         kind ? ['Permits', l => count(l.permits), 'num'] : ['Token', l => mono(l.holders?.[0]?.token), 'num'],
         ['Held for', l => l.holders?.[0] && age(l.holders[0].since), 'num'],

@@ -85,13 +85,13 @@ function pageLink({check, subject, kind}) {
   return page && h('a', {href: href(page, {name: subject, kind, ...params})}, text);
 }
 
-function findings({time, findings, err}) {
+function findings({time, findings, err, outdated}) {
   const tones = {error: 'bad', warning: 'warn'};
-  return card('Doctor', {note: time && `Examined at ${clock(time)}`}, table(findings ?? [], [
+  return card('Doctor', {note: time && `Examined at ${clock(time)}${outdated ? ', before the latest change' : ''}`}, table(findings ?? [], [
     ['Severity', f => badge(f.severity, tones[f.severity])],
     ['Problem', f => f.problem, 'wide'],
     ['What to do', f => [f.action, ' ', pageLink(f)], 'wide'],
-  ], {none: err ? `Cannot examine the cluster: ${err}` : time ? 'No problems found.' : 'Examining the cluster…'}));
+  ], {none: err ? `Cannot examine the cluster: ${err}` : time && !outdated ? 'No problems found.' : 'Examining the cluster…'}));
 }
 
 function charts(points) {

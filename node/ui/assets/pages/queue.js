@@ -80,7 +80,8 @@ async function loadTasks(q, params) {
   }
 
   // A list of a state that no task has would read the whole queue.
-  if (q.volatile || q[filter.state] === 0) return {filter};
+  const tasks = filter.state === 'scheduled' ? q.scheduled + q.retry : q[filter.state];
+  if (q.volatile || tasks === 0) return {filter};
   const request = {queue: q.name, state: statesOf(filter.state), after, order};
   return {filter, ...await get('tasks', request).catch(error => ({error}))};
 }

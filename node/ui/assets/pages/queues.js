@@ -3,13 +3,13 @@ import {get} from '../api.js';
 import {sparkline} from '../charts.js';
 import {h} from '../dom.js';
 import {compact, count, nanos, plural} from '../format.js';
-import {href, state} from '../state.js';
+import {href, route, state} from '../state.js';
 import {actionColumn, badge, card, mono, muted, number, pager, search, table, when} from '../widgets.js';
 import {stateBadge} from './task.js';
 
 export const pauseOrResume = q => q.paused ? action('Resume', 'queue.resume', {name: q.name}) : action('Pause', 'queue.pause', {name: q.name});
 
-function scheduleActions(s) {
+export function scheduleActions(s) {
   const args = {name: s.queue, id: s.name};
   return [
     action('Run now', 'schedule.run', args, {title: `Run schedule ${s.name} now?`, text: 'This submits one extra task. The regular ticks are not affected.'}),
@@ -17,6 +17,7 @@ function scheduleActions(s) {
     action('Remove', 'schedule.remove', args, {
       danger: true, title: `Remove schedule ${s.name}?`,
       text: 'It creates no more tasks until a node registers it again.',
+      then: () => { if (route().name === 'schedule') location.hash = href('queue', {name: s.queue}); },
     }),
   ];
 }
@@ -33,13 +34,16 @@ function lastOutcome(s) {
   return s.last_run ? h('a', {href: runsOf(s)}, stateBadge(s.last_run.state), ' ', when(s.last_run.tick)) : muted('–');
 }
 
+/** @param {Object} s a schedule */
+export const nextTick = s => s.paused ? badge('paused', 'warn') : s.overdue ? badge('overdue', 'bad') : when(s.next_tick);
+
 export const scheduleTable = (schedules, withQueue) => table(schedules, [
   ['Name', s => h('a.name', {href: runsOf(s), title: 'Show the last runs'}, s.name)],
   withQueue && ['Queue', s => h('a', {href: href('queue', {name: s.queue})}, s.queue)],
   ['Schedule', s => mono(s.schedule)],
   ['Last tick', s => when(s.last_tick)],
   ['Last outcome', lastOutcome],
-  ['Next tick', s => s.paused ? badge('paused', 'warn') : s.overdue ? badge('overdue', 'bad') : when(s.next_tick)],
+  ['Next tick', nextTick],
   actionColumn(scheduleActions),
 ], {key: s => `${s.queue}\n${s.name}`, none: 'No schedules.'});
 

@@ -1,10 +1,27 @@
 import {action} from '../actions.js';
 import {get} from '../api.js';
 import {h} from '../dom.js';
-import {clipMiddle, count} from '../format.js';
+import {clipMiddle, count, plural} from '../format.js';
 import {href} from '../state.js';
 import {actionColumn, badge, card, muted, number, pager, search, table, tabs, when} from '../widgets.js';
 import {runActions, statusBadge, steps} from './run.js';
+
+/** @param {string} name of a saga */
+function redriveAll(name) {
+  const prepare = async signal => {
+    const runs = [];
+    let after;
+    do {
+      const page = await get('runs', {name, status: 'stuck', after}, signal);
+      runs.push(...(page.rows ?? []).map(run => run.id));
+      after = page.next;
+    } while (after);
+
+    if (runs.length === 0) return {text: 'There are none any more.'};
+    return {text: `This applies to ${plural(runs.length, 'run')}, and to no later ones. Each continues in the direction that it had.`, args: {runs}};
+  };
+  return action('Redrive all', 'runs.redrive', {name}, {title: `Redrive all stuck runs of ${name}?`, prepare});
+}
 
 function sagaTable({rows, next}, selected, from, id) {
   return card('Sagas', {}, table(rows, [
@@ -14,8 +31,7 @@ function sagaTable({rows, next}, selected, from, id) {
       ? h('a.badge.bad', {href: href('sagas', {name: s.name, status: 'stuck', from})}, count(s.stuck), s.more_stuck && '+')
       : number(0), 'num'],
     ['Workers', s => s.workers || !s.active ? number(s.workers) : badge('none', 'warn'), 'num'],
-    actionColumn(s => [s.stuck > 0 && action('Redrive all', 'runs.redrive', {name: s.name},
-      {title: `Redrive all stuck runs of ${s.name}?`, text: 'Each continues in the direction that it had.'})]),
+    actionColumn(s => s.stuck > 0 && redriveAll(s.name)),
   ], {key: s => s.name, none: 'No saga has runs.'}),
   (from || next) && h('nav.pager', {'aria-label': 'Pages of sagas'},
     from && h('a.button', {href: href('sagas')}, 'First sagas'), next && h('a.button', {href: href('sagas', {from: next})}, 'Next sagas')));

@@ -42,7 +42,9 @@ export function taskActions(t) {
         title: `Close group ${t.id}?`,
         text: 'Its final task runs as soon as all members have ended. A program that is still adding members may then be refused.',
       }),
-    t.state === 'dead' && action('Redrive', 'task.redrive', args),
+    t.state === 'dead' && (sagaOf(t.queue)
+      ? h('a.button', {href: href('sagas', {name: sagaOf(t.queue), status: 'stuck'})}, 'Show the stuck runs')
+      : action('Redrive', 'task.redrive', args)),
     ['ready', 'scheduled', 'retry', 'waiting', 'running'].includes(t.state) && action('Cancel', 'task.cancel', args,
       {danger: true, reason: true, title: `Cancel task ${t.id}?`, text: 'It does not start again. If it is running, the context of its handler ends.'}),
   ];
