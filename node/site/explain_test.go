@@ -106,7 +106,7 @@ func TestAMirrorOfTheOwnSiteCannotCopyItsOwnOutput(t *testing.T) {
 			require.ErrorContains(t, err, says)
 			require.Empty(t, keysOf(t, fra.Node(0), site.MirrorPrefix+to))
 		}
-		for _, c := range [][2]string{{"config/", "config/sub/"}, {"config/sub/", "config/"}, {"config/", "config/"}, {"", "all/"}, {"clatter.", "all/"}} {
+		for _, c := range [][2]string{{"config/", "config/sub/"}, {"config/sub/", "config/"}, {"config/", "config/"}, {site.All, "all/"}, {"clatter.", "all/"}} {
 			refused(c[0], c[1], "own site")
 		}
 		require.NoError(t, own.Mirror(within(t, time.Second), "a/", "b/"))

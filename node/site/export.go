@@ -68,7 +68,7 @@ var (
 	exportableQueries = []command.QueryKind{
 		command.QueryLock, command.QueryWait, command.QuerySession, command.QueryKey, command.QueryScan, command.QueryChildren,
 		command.QueryRange, command.QueryHistory, command.QueryCounter, command.QueryTask, command.QueryVersion, command.QueryTurn,
-		command.QueryTTL,
+		command.QueryTTL, command.QueryExpiries,
 	}
 )
 

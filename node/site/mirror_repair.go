@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // repair makes the copy equal to the source's current state, and writes only the differences.
@@ -73,6 +74,9 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := m.restartChecks(ctx); err != nil {
+		return nil, err
+	}
 	if c.Rev != 0 { // the revisions of the deletions since then are unknown
 		d.last.Any = counterOf(d.rev)
 	}
@@ -97,13 +101,13 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 		if len(theirs.Value) < len(e.Value) {
 			d.add(edit{key: key, value: theirs.Value})
 			delete(source, key)
-		} else if equal {
+		} else if equal && !m.expiries.isStray(key) {
 			delete(source, key)
 		}
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(source)) {
-		if _, copied := d.local[key]; !copied {
+		if _, copied := d.local[key]; !copied && !m.expiries.has(key) { // else its copy may have expired
 			d.evidence.onlyInSource(source[key])
 		}
 		d.add(edit{key: key, value: source[key].Value})
@@ -112,7 +116,7 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	return d, m.admit(ctx, d)
 }
 
-// readSource returns the source's keys without their prefix, and describes that state in s.
+// readSource returns the source's keys without their prefix, describes that state in s, and loads its expiries.
 func (m *mirror) readSource(ctx context.Context, s *step) (keys map[string]kv.Entry, err error) {
 	if s.term, err = m.remote.term(ctx, termRefresh); err != nil {
 		return nil, err
@@ -124,13 +128,53 @@ func (m *mirror) readSource(ctx context.Context, s *step) (keys map[string]kv.En
 		}
 		if c.Kind == kv.Synced {
 			s.rev, s.heard = c.Rev, time.Now()
-			return keys, nil
+			break
 		}
 		key := strings.TrimPrefix(c.Entry.Key, m.from)
 		keys[key] = c.Entry
 		s.last.put(key, c.Entry)
 	}
-	return nil, cmp.Or(context.Cause(ctx), errors.New("the source's keys ended early"))
+	if s.heard.IsZero() {
+		return nil, cmp.Or(context.Cause(ctx), errors.New("the source's keys ended early"))
+	}
+
+	if err := m.loadExpiries(ctx); err != nil || m.expiries == nil {
+		return keys, err
+	}
+	return keys, m.catchUp(ctx, keys, s)
+}
+
+// catchUp applies the source's latest changes to its keys. The expiries were read after those, so a
+// key that was deleted in between would otherwise be copied without its lifetime.
+func (m *mirror) catchUp(ctx context.Context, keys map[string]kv.Entry, s *step) error {
+	for first := true; ; first = false {
+		q := &command.Query{Kind: command.QueryHistory, Topic: command.TopicKeys, Name: m.from, Rev: command.Rev(s.rev)}
+		res, err := m.remote.client.Query(ctx, q)
+		if err != nil || (first && res.Code == command.Compacted) { // then another repair follows this one
+			return err
+		}
+		var list command.EventList
+		if err := decodeAnswer(res, &list); err != nil {
+			return err
+		}
+
+		for i := range list.Events {
+			e, err := editOf(&list.Events[i], m.from)
+			if err != nil {
+				return err
+			}
+			m.expiries.note(e)
+			s.last.note(e)
+			if e.delete {
+				delete(keys, e.key)
+			} else {
+				keys[e.key] = kv.Entry{Value: e.value, Rev: e.rev, Created: cmp.Or(keys[e.key].Created, e.rev)}
+			}
+		}
+		if s.rev = kv.Rev(res.Rev); res.N == 0 {
+			return nil
+		}
+	}
 }
 
 // copySizes has the bytes of each key of a copy, including its value.

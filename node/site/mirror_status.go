@@ -3,12 +3,15 @@ package site
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -20,7 +23,8 @@ type MirrorStatus struct {
 	// Rev is the revision of the source up to which every change has been copied.
 	Rev kv.Rev `json:"rev"`
 	// Synced is false while the copy may be a mix of several states of the source: during the first
-	// copy and during a repair. It stays true during a cut.
+	// copy and during a repair. It is also false from a local change of the copy until its repair. It stays true
+	// during a cut.
 	Synced bool `json:"synced"`
 	// Heard is when the source last confirmed Rev, by the clock of the node that mirrors. It advances
 	// every few seconds while the mirror runs and the source has a quorum.
@@ -59,8 +63,12 @@ type cursor struct {
 	Term          uint64     `json:"term,omitempty"` // a Raft term of the source in which it had Rev, or an earlier one
 	Last          lastChange `json:"last,omitzero"`
 	RefusedSource sourceID   `json:"refused_source,omitzero"`
+	Checked       kv.Rev     `json:"checked,omitempty"`   // see mirror.checked
+	Edits         int        `json:"edits,omitempty"`     // of the copy that follow the cursor in its transaction
+	Announced     digest     `json:"announced,omitempty"` // of edits that follow in a transaction of their own
 
-	malformed error // if set, only To is valid
+	stored    kv.Rev // the local revision of the key, if the cursor was read from it
+	malformed error  // if set, only To is valid
 }
 
 func (c *cursor) encode() []byte {
@@ -76,6 +84,7 @@ func decodeCursor(e kv.Entry) (c cursor) {
 			display.Quote(e.Key))}
 		c.To = to
 	}
+	c.stored = e.Rev
 	return c
 }
 
@@ -110,11 +119,10 @@ func (r *Remote) readCursor(ctx context.Context, to string) (cursor, error) {
 	if dir.ctx.Err() != nil {
 		return cursor{}, context.Cause(dir.ctx)
 	}
-	e, err := dir.node.KV("").Get(ctx, MirrorPrefix+to)
+	c, err := copyHistory{local: dir.node.KV(""), to: to}.checkedCursor(ctx)
 	if err != nil {
 		return cursor{}, err
 	}
-	c := decodeCursor(e)
 	if c.malformed == nil && c.Site != r.Name() {
 		return c, invalid("it mirrors site %s, not %s", c.Site, display.Name(r.Name()))
 	}
@@ -127,7 +135,18 @@ func (s *Sites) Mirrors(ctx context.Context, opts ...kv.ReadOption) (all []Mirro
 	if s.dir.ctx.Err() != nil {
 		return nil, fmt.Errorf("list mirrors: %w", context.Cause(s.dir.ctx))
 	}
-	for c, err := range cursors(ctx, s.dir.node.KV(""), "", opts...) {
+	local := s.dir.node.KV("")
+	for c, err := range cursors(ctx, local, "", opts...) {
+		if err == nil && c.Synced {
+			history := copyHistory{local: local, to: c.To}
+			if len(opts) > 0 { // they allow an old state, and the cursor is recent enough for them
+				history.old = consensus.Staleness{MaxAge: consensus.AnyAge, AtLeast: command.Rev(c.stored)}
+			}
+			c, err = history.checkedCursor(ctx)
+		}
+		if errors.Is(err, kv.ErrNotFound) { // it has just been removed
+			continue
+		}
 		if err != nil {
 			return nil, fmt.Errorf("list mirrors: %w", err)
 		}
