@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/optional"
 )
 
 // Unavailable returns a catalogue whose calls fail with cause. A [Config].Failover yields one for
@@ -26,7 +27,7 @@ func Unavailable(site string, cause error) *Catalog {
 // be read to missed. Such a one delays calls only for the first seconds after its first use.
 func (c *Catalog) failover(ctx context.Context, name string, missed *skipped) iter.Seq[*snapshot] {
 	return func(yield func(*snapshot) bool) {
-		if c.cfg.Failover == nil {
+		if c.cfg.Failover == nil || (name != allServices && !c.failsOver(name)) {
 			return
 		}
 		for other := range c.cfg.Failover {
@@ -46,6 +47,12 @@ func (c *Catalog) failover(ctx context.Context, name string, missed *skipped) it
 			}
 		}
 	}
+}
+
+// failsOver reports whether the catalogue's host lets a service use [Config].Failover.
+func (c *Catalog) failsOver(name string) bool {
+	filter, ok := c.host.(optional.FailoverFilter)
+	return !ok || filter.FailsOver(name)
 }
 
 func (c *Catalog) failoverSnapshot(ctx context.Context, name string) (*snapshot, error) {

@@ -83,3 +83,6 @@ type StrangerBook[Peer any] interface{ IsStranger(Peer) bool }
 
 // PeerConn is a net.Conn of the transport, which knows the node at its other end.
 type PeerConn[Peer any] interface{ Peer() Peer }
+
+// FailoverFilter is a service.Host whose catalogue fails over only for some services.
+type FailoverFilter interface{ FailsOver(service string) bool }

@@ -140,6 +140,9 @@ func parseMirrors(lists []string) (all []mirrorFlag, err error) {
 		if !ok || m.site == "" || !strings.HasSuffix(m.to, "/") {
 			return nil, fmt.Errorf("--mirror %s: use SITE:FROM=TO, where TO ends in a slash, as in nyc:config/=nyc/config/", display.Quote(text))
 		}
+		if m.from == "" {
+			return nil, fmt.Errorf("--mirror %s: FROM is empty: give a prefix, or %s for every key", display.Quote(text), site.All)
+		}
 		all = append(all, m)
 	}
 	return all, nil

@@ -125,20 +125,20 @@ func (s *Server) load(f *Flags) (err error) {
 }
 
 // Start serves until the node has left. The returned context also ends if the server fails.
-func (s *Server) Start(ctx context.Context, n *node.Node) context.Context {
+func (s *Server) Start(ctx context.Context, n *node.Node) (context.Context, error) {
+	h, err := api.New(n, s.config)
+	if err != nil {
+		return ctx, err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.served = make(chan struct{})
 	go func() {
 		defer close(s.served)
-		h, err := api.New(n, s.config)
-		if err == nil {
-			config, stop := s.followTLS(n)
-			defer stop()
-			err = h.Serve(s.listener, config)
-		}
-		cancel(err)
+		config, stop := s.followTLS(n)
+		defer stop()
+		cancel(h.Serve(s.listener, config))
 	}()
-	return ctx
+	return ctx, nil
 }
 
 // Addr returns the API's address, or "" without --api.
