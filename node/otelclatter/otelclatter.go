@@ -2,6 +2,7 @@ package otelclatter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.44.0"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/observe"
 )
 
@@ -97,7 +99,11 @@ func (o *observer) call(ctx context.Context, c observe.Call) func(error) {
 	began := time.Now()
 	return func(err error) {
 		o.calls.Record(ctx, time.Since(began).Seconds(), o.ops.of(c.Op)...)
-		if span != nil {
+		switch {
+		case span == nil:
+		case errors.Is(err, consensus.ErrDenied): // its text has the key
+			end(span, consensus.ErrDenied, fmt.Sprintf("%T", err))
+		default:
 			end(span, err, "")
 		}
 	}
