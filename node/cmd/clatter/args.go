@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -47,6 +48,14 @@ func argCount(least, most int) cobra.PositionalArgs {
 	}
 }
 
+// optionalFilter accepts one argument that narrows a list. An empty one, as from an unset variable, would select everything.
+func optionalFilter(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 && args[0] == "" {
+		return errors.New("the argument is empty: leave it out to select everything")
+	}
+	return argCount(0, 1)(cmd, args)
+}
+
 // listByDefault makes a command without a subcommand do what list does.
 func listByDefault(parent, list *cobra.Command, others ...*cobra.Command) *cobra.Command {
 	parent.GroupID, parent.PreRunE, parent.RunE = groupData, list.PreRunE, list.RunE
@@ -77,6 +86,9 @@ func rejectEmpty(flags *pflag.FlagSet, names ...string) error {
 // readInput returns the optional argument of a command, or the content of file, or standard input
 // if the argument is "-" or missing.
 func (a *app) readInput(ctx context.Context, what string, arg []string, file string, limit int) ([]byte, error) {
+	if f := a.flags.Lookup("file"); f != nil && f.Changed && file == "" { // standard input may belong to a loop in a script
+		return nil, usageErrorf("--file is empty")
+	}
 	switch {
 	case len(arg) > 0 && file != "":
 		return nil, usageErrorf("give the %s as an argument or with --file, not both", what)

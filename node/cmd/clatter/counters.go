@@ -50,7 +50,7 @@ func counterNames(ctx context.Context, n *node.Node, _ []string, prefix string) 
 }
 
 func countersListCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "list [PREFIX]", Aliases: []string{"ls"}, Short: "List the counters that are not 0 or have given IDs", Args: argCount(0, 1)}
+	cmd := &cobra.Command{Use: "list [PREFIX]", Aliases: []string{"ls"}, Short: "List the counters that are not 0 or have given IDs", Args: optionalFilter}
 	most, after := pageFlag(cmd), cmd.Flags().String("after", "", "continue after this `name`")
 	cmd.RunE = a.online(func(ctx context.Context, n *node.Node, args []string) error {
 		rows, next, err := inspect.New(n).Counters(ctx, optionalArg(args), *after, *most)

@@ -23,7 +23,7 @@ func groupsListCommand(a *app) *cobra.Command {
 		Use: "list [PREFIX]", Aliases: []string{"ls"}, Short: "List the unfinished groups of the queues with a prefix",
 		Long: "List the unfinished groups of the queues with a prefix. " +
 			"A group has the queue and ID of its\nfinal task, which 'clatter tasks' shows and cancels.",
-		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		Args: optionalFilter, ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 			queues, err := in.Queues(ctx, optionalArg(args))
 			if err != nil {

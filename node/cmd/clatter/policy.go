@@ -31,8 +31,9 @@ The exit code is 2 for a bad file and 7 for a refusal.`,
 		Example: `  clatter policy check policy.yaml
   clatter policy check policy.yaml web-1 submit queue emails
   clatter policy check policy.yaml web-1 read key 'config/*'`,
-		Args: argCount(1, 5),
-		RunE: func(_ *cobra.Command, args []string) error { return a.checkPolicy(args[0], args[1:], site) },
+		Args:    argCount(1, 5),
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return rejectEmpty(cmd.Flags(), "site") },
+		RunE:    func(_ *cobra.Command, args []string) error { return a.checkPolicy(args[0], args[1:], site) },
 	}
 	check.Flags().StringVar(&site, "site", "", "`name` of the other site that the request goes to")
 	cmd := &cobra.Command{Use: "policy", Short: "Check a policy file", GroupID: groupRun}

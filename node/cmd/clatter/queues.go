@@ -89,7 +89,7 @@ func queuesTable(queues ...inspect.Queue) *table {
 func queuesListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "list [PREFIX]", Aliases: []string{"ls"}, Short: "List durable queues",
-		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		Args: optionalFilter, ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 			all, err := in.Queues(ctx, optionalArg(args))
 			if err != nil {

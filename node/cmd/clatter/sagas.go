@@ -30,7 +30,7 @@ func sagasListCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list [SAGA]", Aliases: []string{"ls"}, Short: "List the sagas, or the unfinished runs of one",
 		Example: "  clatter sagas list\n  clatter sagas list orders --stuck",
-		Args:    cobra.MaximumNArgs(1),
+		Args:    optionalFilter,
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if stuck && len(args) == 0 {
 				return usageErrorf("--stuck needs the name of a saga; 'clatter sagas list' counts the stuck runs of each")

@@ -83,7 +83,7 @@ LAST OUTCOME, which "queues show" has too, is the state of the newest run that h
 ("last_run" in JSON), or the number of later runs that are failing ("failing_runs"). That
 column appears only on a terminal, so that STATE is the last field for scripts. A note on
 standard error names each schedule with failing runs or a dead last run.`,
-		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		Args: optionalFilter, ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 			all, err := in.Schedules(ctx, optionalArg(args))
 			if err != nil {

@@ -136,6 +136,9 @@ func shardsShowCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&filter.Node, "node", "", "only shards that this `node` has or is about to get")
 	cmd.Flags().StringVar(&filter.After, "after", "", "continue after this `shard`")
 	cmd.RunE = a.online(func(ctx context.Context, n *node.Node, args []string) error {
+		if err := rejectEmpty(cmd.Flags(), "state", "node"); err != nil {
+			return err
+		}
 		page, err := inspect.Shards(ctx, n, args[0], filter, *most)
 		if err != nil {
 			return shardsError(err)

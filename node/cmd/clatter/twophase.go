@@ -26,7 +26,7 @@ decided but not complete.
 
 The branches are those that the elected recoverer last reported: this command does not connect to
 the databases. Recovery leaves foreign branches and unknown decisions to an operator.`,
-		Args: cobra.MaximumNArgs(1),
+		Args: optionalFilter,
 		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
 			all, err := twophaseStatuses(ctx, n, args)
 			if err != nil {
