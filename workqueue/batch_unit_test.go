@@ -230,7 +230,7 @@ func TestAHandlerCanBeTestedWithAHandmadeTask(t *testing.T) {
 	require.Error(t, task.SetResult(make(chan int)), "a result that cannot be encoded fails in a test too")
 }
 
-func TestTimeoutStillFreesTheKeyOfACancelledBatch(t *testing.T) {
+func TestAHungBatchKeepsItsOrderKeysUntilItReturns(t *testing.T) {
 	testsize.LargeRaced(t)
 	for _, cancel := range []bool{false, true} {
 		t.Run(fmt.Sprint("cancel=", cancel), func(t *testing.T) {
@@ -245,7 +245,6 @@ func TestTimeoutStillFreesTheKeyOfACancelledBatch(t *testing.T) {
 					return nil
 				})
 				defer stop()
-				defer close(release)
 				id := submitLoad(t, q, 1, OrderKey("k"))
 				submitLoad(t, q, 2, OrderKey("k"))
 				pass(time.Second)
@@ -253,7 +252,11 @@ func TestTimeoutStillFreesTheKeyOfACancelledBatch(t *testing.T) {
 					require.NoError(t, q.Cancel(t.Context(), id, "hung"))
 				}
 				pass(10 * time.Minute)
-				require.True(t, ran.Load(), "the next task of the key has not run")
+				overlapped := ran.Load()
+				close(release)
+				pass(time.Second)
+				require.False(t, overlapped)
+				require.Zero(t, unfinished(new(statsOf(t, q))))
 			})
 		})
 	}

@@ -64,8 +64,8 @@
 // task can use up all of its attempts. Return [Snooze] for that error to prevent this.
 //
 // A handler is hung if it has not returned one Lease after a timeout, a cancellation or a lost claim
-// ended its context. An extra worker then takes its place, unless a limit of 1 or a strict pool forbids that; see [Workers].N
-// and [Config].Concurrency.
+// ended its context. An extra worker then takes its place, unless a limit of 1 or a strict pool forbids that; see [Workers].N.
+// Its task keeps an [OrderKey], and its place under a [Config].Concurrency or ConcurrencyPerKey of 1.
 //
 // # Managing a queue
 //

@@ -50,3 +50,20 @@ func TestWorkersFromBeforeAnUpgradeGetTheirSettingsBackAfterACrash(t *testing.T)
 		require.Equal(t, time.Hour, s.Retention)
 	})
 }
+
+func TestALaterOpenFailsIfItWouldLoseASetting(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		first := Config{MaxAttempts: 3, Rate: Rate{Starts: 5}}
+		for _, harmless := range []Config{first, {}, first, {MaxAttempts: 3}, {Rate: Rate{Starts: 5, Per: time.Second}}} {
+			_, err := Open[load](nodes[0], "q", harmless)
+			require.NoError(t, err)
+		}
+		for field, lost := range map[string]Config{
+			"MaxAttempts": {MaxAttempts: 1}, "Concurrency": {Concurrency: 1}, "Backoff": {Backoff: retryAtOnce}, "Steal": {Steal: Steal{Off: true}},
+			"Retention": {Retention: time.Hour}, // the default, but it would not replace another process's value
+		} {
+			_, err := Open[load](nodes[0], "q", lost)
+			require.ErrorContains(t, err, field+" differs from the Config")
+		}
+	})
+}

@@ -392,6 +392,9 @@ type RefusedCheckpoint struct {
 	Limit BoundID
 }
 
+// ExpiredLimit is the DeadLimit.Limit of the fixed limits on expired tasks.
+const ExpiredLimit = "expired tasks"
+
 // DeadLimit reports that the dead tasks of a queue are near a limit, or that it has dropped some.
 type DeadLimit struct {
 	Queue, Limit string

@@ -7,7 +7,8 @@ import "github.com/clatter-go/clatter/internal/command"
 func (m *Machine) withHeadroom(a *apply, c *command.Cmd) command.Result {
 	c.Headroom = min(c.Headroom, command.OperatorHeadroom)
 	a.headroom = c.Headroom
-	if c.Headroom == command.NoHeadroom || c.Op == command.OpBounds || c.Op == command.OpDeriveMemory || c.Op == command.OpRestore { // these set the bounds
+	setsBounds := c.Op == command.OpBounds || c.Op == command.OpDeriveMemory || c.Op == command.OpRestore || c.Op == command.OpVersion
+	if c.Headroom == command.NoHeadroom || setsBounds {
 		return m.once(a, c)
 	}
 	configured := m.limit

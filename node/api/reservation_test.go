@@ -169,8 +169,7 @@ func TestATimeoutEndsAnAttemptButKeepsWhatWasPromised(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
 		const reserve, same = `{"session":%q,"queue":"q","leaseMs":10000,"timeoutMs":1000}`, `{"reservation":%q}`
 		s := c.ok("OpenSession", `{"ttlMs":60000}`).get("session")
-		own := c.ok("SubmitTask", `{"queue":"q","payload":1,"orderKey":"k","maxAttempts":1,"timeoutMs":3000}`).get("id")
-		plain := c.ok("SubmitTask", `{"queue":"q","payload":1,"orderKey":"k"}`).get("id")
+		own := c.ok("SubmitTask", `{"queue":"q","payload":1,"maxAttempts":1,"timeoutMs":3000}`).get("id")
 		hung := c.ok("ReserveTask", reserve, s)
 		require.Equal(t, "3000", hung.get("task.timeoutMs"))
 		time.Sleep(2 * time.Second)
@@ -178,9 +177,10 @@ func TestATimeoutEndsAnAttemptButKeepsWhatWasPromised(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		c.fails("lost", "ExtendTask", same, hung.get("task.reservation"))
 
-		late := c.ok("ReserveTask", reserve, s).get("task.reservation")
-		require.WithinRange(t, time.Now(), promise, promise.Add(3*time.Second))
 		require.Contains(t, c.ok("WaitTask", `{"queue":"q","id":%q}`, own).get("error"), workqueue.ErrTimeout.Error())
+		require.WithinRange(t, time.Now(), promise, promise.Add(3*time.Second))
+		plain := c.ok("SubmitTask", `{"queue":"q","payload":1}`).get("id")
+		late := c.ok("ReserveTask", reserve, s).get("task.reservation")
 		time.Sleep(2 * time.Second)
 		c.fails("lost", "ExtendTask", same, late)
 		c.ok("FinishTask", same, late)
@@ -188,9 +188,30 @@ func TestATimeoutEndsAnAttemptButKeepsWhatWasPromised(t *testing.T) {
 	})
 }
 
-func TestAHungWorkerKeepsTheOnlySlotOfItsQueue(t *testing.T) {
+func TestAWorkerTakesOverMaxAttemptsAndTimeoutOfAGoProgram(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
-		submitInt(t, openInts(t, n, workqueue.Config{Concurrency: 1}), workqueue.Timeout(time.Second))
+		q := openInts(t, n, workqueue.Config{MaxAttempts: 1, Timeout: 3 * time.Second})
+		s := c.ok("OpenSession", `{"ttlMs":60000}`).get("session")
+		for own, want := range map[int]string{0: "3000", 1000: "1000"} {
+			submitInt(t, q)
+			task := c.ok("ReserveTask", `{"session":%q,"queue":"q","timeoutMs":%d}`, s, own)
+			require.Equal(t, want, task.get("task.timeoutMs"))
+			c.ok("FinishTask", `{"reservation":%q,"error":"refused"}`, task.get("task.reservation"))
+			require.Equal(t, "dead", c.ok("WaitTask", `{"queue":"q","id":%q}`, task.get("task.id")).get("state"))
+		}
+	})
+}
+
+func TestAHungWorkerKeepsTheOnlySlotOfItsQueueOrKey(t *testing.T) {
+	t.Run("queue", func(t *testing.T) {
+		testHungWorkerKeepsItsTask(t, workqueue.Config{Concurrency: 1}, workqueue.Priority(0))
+	})
+	t.Run("key", func(t *testing.T) { testHungWorkerKeepsItsTask(t, workqueue.Config{}, workqueue.OrderKey("k")) })
+}
+
+func testHungWorkerKeepsItsTask(t *testing.T, cfg workqueue.Config, opt workqueue.TaskOption) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		submitInt(t, openInts(t, n, cfg), workqueue.Timeout(time.Second), opt)
 		_, task := c.reserveWithTTL(10 * time.Second)
 		for range 6 {
 			time.Sleep(5 * time.Second)

@@ -105,7 +105,7 @@ func hangUnderALimitOfOne(t *testing.T, cfg workqueue.Config, workers int, batch
 	time.Sleep(time.Minute)
 	require.EqualValues(t, 1, h.calls.Load())
 	require.Equal(t, 1, n.Activity().Queues[0].Blocking)
-	require.Equal(t, 1, log.Count("a hung handler blocks its queue"))
+	require.Equal(t, 1, log.Count("a hung handler blocks other tasks"))
 
 	h.release()
 	requireDone(t, q, ids)

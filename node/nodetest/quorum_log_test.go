@@ -155,26 +155,6 @@ func TestErrorsSayWhatWasMissing(t *testing.T) {
 	})
 }
 
-// A package that only submits may open the queue first, and the Config of the one that works is for
-// nothing then.
-func TestTheLogTellsOfAConfigForNothing(t *testing.T) {
-	var log notes
-	n := nodetest.New(t, 1, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })).Node(0)
-	open := func(name string, cfg workqueue.Config) {
-		_, err := workqueue.Open[string](n, name, cfg)
-		require.NoError(t, err)
-	}
-	four := workqueue.Config{MaxAttempts: 4, Backoff: func(int, error) time.Duration { return 0 }}
-	open("worked at first", four)
-	open("worked at first", workqueue.Config{})
-	open("worked at first", four)
-	require.NotContains(t, log.String(), "another Config")
-	open("submitted to first", workqueue.Config{})
-	open("submitted to first", four)
-	open("submitted to first", four)
-	require.Equal(t, 1, strings.Count(log.String(), "another Config"), "%v", &log)
-}
-
 // Disks that are equally large are full at one time, and then there is a majority of the voters and
 // no leader.
 func TestFullDisksAreNamedAndNotAllTheTime(t *testing.T) {

@@ -207,6 +207,7 @@ func TestWhoWaitsBehindTheSettingsOfAnotherHearsThatNothingHappened(t *testing.T
 func TestARedriveThatWasRefusedStaysRefusedForEveryRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := answeredLate(t)
+		require.NoError(t, n.Admin().SetLimit(t.Context(), node.LimitQueueDeadTasks, 10)) // or the dead task would refuse the filler
 		q, err := workqueue.Open[int](n, "full", workqueue.Config{MaxReady: 1})
 		require.NoError(t, err)
 		_, err = q.Submit(t.Context(), 1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -92,7 +93,7 @@ func (c *Client) retry(ctx context.Context, k *call) (command.Result, error) {
 	// can never end as if nothing had happened. Urgent, because a refusal for lack of room would say
 	// so, and the error has its bytes in memory anyway.
 	again := &call{
-		cmd: k.cmd, size: k.size, issued: k.issued, op: k.op, session: k.session, line: k.line, prompt: k.prompt,
+		cmd: callctx.Resent(ctx, k.cmd), size: k.size, issued: k.issued, op: k.op, session: k.session, line: k.line, prompt: k.prompt,
 		first: k, urgent: true, unsure: true, done: make(chan struct{}),
 	}
 	r, err := c.send(ctx, again)

@@ -120,7 +120,10 @@ func queuesShowCommand(a *app) *cobra.Command {
 			addIfSet(facts, "Oldest attempt", q.OldestRunning)
 			facts.add("Max ready", s.MaxReady)
 			addQueueLimits(facts, &s)
+			addIfSet(facts, "Max attempts", s.MaxAttempts)
+			addIfSet(facts, "Timeout", s.Timeout)
 			facts.add("Retention", s.Retention)
+			addIfSet(facts, "Cut by a limit to", q.KeptFor)
 			facts.add("Dead retention", s.DeadRetention)
 
 			workers := newTable("WORKER", "RUNNING", "WANTS")

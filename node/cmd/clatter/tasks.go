@@ -102,6 +102,9 @@ With a text or --state all, the column KEY also has the unique key that a task h
 			a.note("There may be more: add --from %s, or --limit 0 for all.", page.Next)
 		}
 		a.noteUnsearched(unsearched())
+		if len(page.Tasks) == 0 {
+			a.noteCutRetention(ctx, in, args[0])
+		}
 		if search.Key != "" && len(search.States) == 0 {
 			return a.noteFinishedMatches(ctx, in, args[0], search, page.Tasks)
 		}
@@ -118,6 +121,13 @@ With a text or --state all, the column KEY also has the unique key that a task h
 	flags.IntVar(&search.Limit, "limit", 100, "at most this `number` of tasks; 0 is all")
 	completeWith(cmd, "state", slices.Concat(inspect.States, []string{allStates})...)
 	return cmd
+}
+
+// noteCutRetention explains an empty search if a limit has dropped finished tasks early.
+func (a *app) noteCutRetention(ctx context.Context, in *inspect.Inspector, queue string) {
+	if kept, err := in.KeptFor(ctx, queue); err == nil && kept > 0 {
+		a.note("Tasks that finished more than %s ago may be missing: a limit has dropped them before their retention ended.", display.Duration(kept))
+	}
 }
 
 // taskList is the output of "clatter tasks list".

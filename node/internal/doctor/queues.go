@@ -62,10 +62,17 @@ func (e *examination) checkQueues() {
 func (e *examination) checkQueueLimits(q node.QueueReport) {
 	name := display.Quote(q.Name)
 	if q.PercentFull > limitPercent {
-		e.reportOn(q.Name, Warning, "queue_full",
-			Command("tasks list", q.Name)+
-				" lists its tasks; delayed tasks count too. Add workers, or raise MaxReady in the program.",
-			"Queue %s is at %d%% of its MaxReady. Submits are refused at 100%%.", name, q.PercentFull)
+		action := Command("tasks list", q.Name) + " lists its tasks; delayed tasks count too. Add workers, or raise MaxReady in the program."
+		if q.Dead > q.Expired {
+			action += " To free its dead tasks, run " + Command("tasks redrive --all", q.Name) + " or " + Command("tasks purge --all", q.Name) + "."
+		}
+		e.reportOn(q.Name, Warning, "queue_full", action, "Queue %s is at %d%% of its MaxReady. Submits are refused at 100%%.", name, q.PercentFull)
+	}
+	if q.KeptFor > 0 {
+		e.reportOn(q.Name, Note, "retention_cut",
+			"If you need older tasks, raise the limit that is fully used in 'clatter limits list': queue_finished_tasks, queue_finished_bytes "+
+				"or finished_bytes, or else memory_bytes. Otherwise shorten Retention.",
+			"Queue %s has its finished tasks for only %s, because a limit has dropped them before their Retention ended.", name, display.Duration(q.KeptFor))
 	}
 	if q.Overridden {
 		e.reportOn(q.Name, Note, "queue_overridden",

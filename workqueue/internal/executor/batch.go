@@ -2,8 +2,6 @@ package executor
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -177,8 +175,8 @@ func (b *Batch) leave(a *batchAttempt) {
 
 // Hung treats the worker as one whose handler hangs with these jobs, and reports whether their attempts
 // are given up. The caller then ends them. Unless claims are lost, it waits where a single
-// task would keep its claim. cause has ended the handler's context, and running ends when that has returned.
-func (b *Batch) Hung(running context.Context, jobs []*Job, cause error, lost bool) (givenUp bool) {
+// task would keep its claim. running ends when the handler has returned.
+func (b *Batch) Hung(running context.Context, jobs []*Job, lost bool) (givenUp bool) {
 	w, x := b.worker, b.worker.executor
 	b.mu.Lock()
 	b.hung = true
@@ -193,7 +191,7 @@ func (b *Batch) Hung(running context.Context, jobs []*Job, cause error, lost boo
 	case !x.Options.Durable:
 		return false
 	case lost:
-	case !x.holdOnlySlot(running, jobs[0]), errors.Is(cause, queuetype.ErrCancelled) && slices.ContainsFunc(jobs, ordered):
+	case !x.holdOnlySlot(running, jobs...):
 		return false
 	}
 	x.markHung(true, chosen)

@@ -51,10 +51,24 @@ func (j *Job) OwnLimits() Limits {
 	return *j.Limits
 }
 
-// EffectiveLimits is what holds for an attempt: where the task has nothing of its own, the Config.
+// EffectiveLimits is what holds for an attempt: the task's own, or else the Config's, or else the queue's.
 func (j *Job) EffectiveLimits(c *Options) Limits {
-	own := j.OwnLimits()
-	return Limits{cmp.Or(own.Attempts, c.MaxAttempts), cmp.Or(own.Timeout, c.Timeout)}
+	own, inherited := j.OwnLimits(), j.InheritedLimits(c)
+	return Limits{cmp.Or(own.Attempts, inherited.Attempts, c.MaxAttempts), cmp.Or(own.Timeout, inherited.Timeout, c.Timeout)}
+}
+
+// InheritedLimits is what another process has declared for the queue, as far as the Config does not set it.
+func (j *Job) InheritedLimits(c *Options) (l Limits) {
+	if j.Assigned == nil {
+		return l
+	}
+	if c.DefaultAttempts {
+		l.Attempts = int(j.Assigned.Declared.Attempts)
+	}
+	if c.Timeout == 0 {
+		l.Timeout = time.Duration(j.Assigned.Declared.Timeout)
+	}
+	return l
 }
 
 // LastAttempt reports whether a failure that counts would now kill the task.

@@ -1,10 +1,12 @@
 package tasktable
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // The names of Bounds.Dead and Bounds.AllDead.
@@ -12,6 +14,75 @@ const (
 	deadTasksLimit = "queue_dead_tasks"
 	deadBytesLimit = "dead_bytes"
 )
+
+// From version 9 on, these two limits are not set unless an operator does. Dead letters then stay, and count
+// against the limits that have admitted them: against MaxReady without the first, and against the bytes of unfinished
+// tasks without the second. Expired tasks are routine in some queues, so they count against nothing, and the oldest
+// of them are dropped at fixed limits.
+const (
+	notSet = 1 << 40
+
+	// These are also the defaults of the two limits before version 9.
+	expiredTasks = 100_000
+	expiredBytes = 256 << 20
+)
+
+func isSet(limit uint64) bool { return limit < notSet }
+
+// LiftDeadLimits is the migration to version 9 that unsets the limits which have their earlier defaults.
+func (t *Table) LiftDeadLimits() {
+	if t.limit.Dead == expiredTasks {
+		t.limit.Dead = notSet
+	}
+	if t.limit.AllDead == expiredBytes {
+		t.limit.AllDead = notSet
+	}
+}
+
+// countsDead reports whether the dead letters count as unfinished tasks, given their own limit.
+func (t *Table) countsDead(limit uint64) bool {
+	return t.shared.ClusterVersion >= version.KeptDeadTasks && !isSet(limit)
+}
+
+// countedDeadTasks returns the dead letters that count against the queue's MaxReady.
+func (t *Table) countedDeadTasks(q *queue) uint64 {
+	if !t.countsDead(t.limit.Dead) {
+		return 0
+	}
+	return q.shares[letterPool].tasks
+}
+
+// countedDeadBytes returns what the dead letters take of Bounds.Pending in the queue, and of Bounds.Ledger.
+func (t *Table) countedDeadBytes(q *queue) (ofQueue, ofAll uint64) {
+	if !t.countsDead(t.limit.AllDead) {
+		return 0, 0
+	}
+	return q.shares[letterPool].bytes, t.pools[letterPool].weight
+}
+
+// hasTooManyDead reports whether a dead task of the queue must be dropped.
+func (t *Table) hasTooManyDead(q *queue) bool {
+	if t.countsDead(t.limit.Dead) {
+		return q.shares[expiredPool].tasks > expiredTasks
+	}
+	return q.deadLetters() > t.limit.Dead
+}
+
+// deadAdvice is appended to a refusal to which the queue's dead letters contribute.
+func (q *queue) deadAdvice() string {
+	return fmt.Sprintf(`; dead tasks count too, and queue "%s" has %d: free them with 'clatter tasks redrive QUEUE --all' or 'clatter tasks purge QUEUE --all'`,
+		q.settings.Queue, q.shares[letterPool].tasks)
+}
+
+// DeadAdvice is appended to a refusal at a limit on the bytes of all queues. It names the queue with the most dead
+// letters, and is empty unless those of all queues take a hundredth of the limit.
+func (t *Table) DeadAdvice(limit uint64) string {
+	p := &t.pools[letterPool]
+	if t.shared.ClusterVersion < version.KeptDeadTasks || p.weight <= limit/100 {
+		return ""
+	}
+	return p.shares[0].queue.deadAdvice()
+}
 
 // warnOfDeadLimits reports the limits that are more than 80% used after a death in the queue.
 func (t *Table) warnOfDeadLimits(a *table.Step, q *queue) {
@@ -23,9 +94,14 @@ func (t *Table) warnOfDeadLimits(a *table.Step, q *queue) {
 	}
 }
 
-// evict forgets a finished task because of a limit, and reports that if the task is dead.
+// evict forgets a finished task because of a limit, and records that. limit is the one that applies if the task is dead.
 func (t *Table) evict(a *table.Step, x *task, limit string) {
-	if x.place == command.StateDead {
+	switch {
+	case x.place != command.StateDead:
+		t.noteCut(x)
+	case limit == deadTasksLimit && !isSet(t.limit.Dead), limit == deadBytesLimit && !isSet(t.limit.AllDead):
+		reportDeadLimit(a, x.queue, command.ExpiredLimit, 1)
+	default:
 		reportDeadLimit(a, x.queue, limit, 1)
 	}
 	t.forget(x)

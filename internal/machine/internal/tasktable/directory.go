@@ -26,7 +26,7 @@ func (t *Table) listQueues(q *command.Query, now moment) command.Result {
 	names = names[:min(len(names), most)]
 	for _, name := range names {
 		queue := t.queues[name]
-		page.Queues = append(page.Queues, command.QueueEntry{QueueSummary: command.QueueSummary{Name: name, QueueStats: queue.stats(now)}, CronCount: uint64(len(queue.crons))})
+		page.Queues = append(page.Queues, command.QueueEntry{QueueSummary: command.QueueSummary{Name: name, QueueStats: t.queueStats(queue, now)}, CronCount: uint64(len(queue.crons))})
 	}
 	for _, o := range t.owners {
 		from, _ := o.find(q.After)
@@ -52,7 +52,7 @@ func (t *Table) Busiest(most int, clock uint64, wall int64) []command.QueueSumma
 		return cmp.Or(cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))
 	}
 	for name, q := range t.queues {
-		one := command.QueueSummary{Name: name, QueueStats: command.QueueStats{Ready: q.count[command.StateReady] + q.count[command.StateBlocked]}}
+		one := command.QueueSummary{Name: name, QueueStats: command.QueueStats{Ready: q.count[command.StateReady]}}
 		if len(first) == most && order(first[most-1], one) < 0 {
 			continue // before its other figures are looked up: there may be 10 000
 		}
@@ -62,7 +62,7 @@ func (t *Table) Busiest(most int, clock uint64, wall int64) []command.QueueSumma
 	listed := map[*queue]*command.QueueStats{}
 	for i := range first {
 		q := t.queues[first[i].Name]
-		first[i].QueueStats = q.stats(now)
+		first[i].QueueStats = t.queueStats(q, now)
 		listed[q] = &first[i].QueueStats
 	}
 	for _, o := range t.owners {

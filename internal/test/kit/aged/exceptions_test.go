@@ -20,7 +20,7 @@ var exceptions = []exception{
 	{[]string{"r.result.Fields("}, []string{"&r.Code", "&r.Token"}, "a once key keeps only a success, and no command that grants a token takes one"},
 	{[]string{"d.Declaration.Fields("}, []string{"&m.Withdraw"}, "a withdrawal removes its declaration"},
 	{
-		[]string{"o.values.Fields(", "o.hidden.Fields("}, []string{"&m.Queue", "&m.MaxReady", "&m.Retention", "&m.MaxCrashes", "&m.DeadRetention"},
+		[]string{"o.values.LeadingFields(", "o.hidden.LeadingFields("}, []string{"&m.Queue", "&m.MaxReady", "&m.Retention", "&m.MaxCrashes", "&m.DeadRetention"},
 		"these settings cannot be overridden",
 	},
 	{[]string{"m.Filter.Fields("}, []string{"&none"}, "a filter with a text has its states after the text, and none here"},

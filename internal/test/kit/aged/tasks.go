@@ -57,7 +57,12 @@ func (b *builder) queues() {
 	worker := b.open("worker")
 	for i := range many {
 		queue := name("queue", i)
-		b.do(worker, command.OpQueue, &command.Declaration{QueueSettings: settings(queue, 1), Set: allSettings, Worker: true})
+		declaration := command.Declaration{QueueSettings: settings(queue, 1), Set: allSettings, Worker: true}
+		if b.version >= version.DeclaredAttempts {
+			declaration.Set |= command.SetAttempt
+			declaration.Attempt = command.Allowance{Attempts: 7, Timeout: long}
+		}
+		b.do(worker, command.OpQueue, &declaration)
 		b.do(worker, command.OpWant, &command.Want{Queue: queue, N: 2, Labels: labels, Reader: 1})
 		b.do(b.app, command.OpPause, &command.Pause{Queue: name("paused", i), Paused: true}) // there is no such queue
 	}
@@ -255,4 +260,18 @@ func (b *builder) derivedMemory() {
 	if b.version >= version.DerivedMemory {
 		b.do(b.app, command.OpDeriveMemory, &command.DeriveMemory{Bytes: 1 << 39})
 	}
+}
+
+// cutRetention leaves a queue whose finished task was dropped early. It must precede all other finished tasks.
+func (b *builder) cutRetention() {
+	if b.version < version.CutRetentions {
+		return
+	}
+
+	const queue, defaultFinished = "aged/cut", 100_000
+	b.do(b.app, command.OpBounds, &command.Bounds{Finished: 1})
+	for _, id := range b.submit(queue, command.TaskSpec{}, command.TaskSpec{}) {
+		b.do(b.app, command.OpCancelTask, &command.CancelTask{ID: id})
+	}
+	b.do(b.app, command.OpBounds, &command.Bounds{Finished: defaultFinished})
 }
