@@ -59,11 +59,8 @@ func tag(name string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-func newTransaction(tracked bool) string {
-	var b [16]byte
+func newTransaction() string {
+	var b [16 - len(trackedMark)/2]byte
 	_, _ = rand.Read(b[:]) // documented never to fail
-	if tracked {
-		return trackedMark + hex.EncodeToString(b[len(trackedMark)/2:])
-	}
-	return hex.EncodeToString(b[:])
+	return trackedMark + hex.EncodeToString(b[:])
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 )
 
-// PostgreSQL can report a commit that its standby lacks, for instance when statement_timeout ends the
-// wait for it. After a failover that branch is prepared again, so a missing record does not prove an abort.
+// A transaction's outcome key says what a missing record means. The decision writes it as "commit", so that
+// deleting the record by hand reverses nothing. It is deleted once the branches' ends are durable.
 //
-// A coordinator with PostgreSQL participants therefore gives each transaction an outcome key, which
-// says what a missing record means. It is written as "abort" with the open record, becomes "commit" in
-// the write that deletes the commit record, and is deleted once the branches' ends are durable. A
+// PostgreSQL can report a commit that its standby lacks, for instance when statement_timeout ends the
+// wait for it. After a failover that branch is prepared again, so a missing key does not prove an abort.
+// A coordinator with PostgreSQL participants therefore writes the key as "abort" with the open record, and a
 // PostgreSQL branch with neither key is left to an operator.
 const (
 	outcomesDir = "outcome/" // below a coordinator's records
 
-	// trackedMark begins the transactions that have an outcome key. Those of older releases have none.
+	// trackedMark begins the transactions that can have an outcome key. Some of older releases lack it.
 	trackedMark = "02dc02dc"
 
 	keepUnfinished = 7 * 24 * time.Hour // after a crash, or if a participant is down
@@ -32,6 +32,9 @@ const (
 )
 
 func isTracked(transaction string) bool { return strings.HasPrefix(transaction, trackedMark) }
+
+// recordsAborts reports whether a transaction has an outcome key from its start.
+func (c *Coordinator) recordsAborts() bool { return len(c.bySQL) > 0 }
 
 func (r records) outcomeKey(transaction string) string { return r.dir + outcomesDir + transaction }
 
