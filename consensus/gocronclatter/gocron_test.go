@@ -178,13 +178,13 @@ func TestAClockFarAheadSuppressesTicksOnlyForAWhile(t *testing.T) {
 
 func TestAnyJobNameHasItsOwnTicks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, err := gocronclatter.NewLocker(nodetest.Single(t), "cron", period)
-		require.NoError(t, err)
+		n := nodetest.Single(t)
+		l, other := newLocker(t, n, period), newLocker(t, n, period)
 		long := strings.Repeat("x", 2000)
 		for _, job := range []string{"", "example.com/app.run.func1", "a\nb", "\xff", long + "1", long + "2"} {
 			_, err := l.Lock(t.Context(), job)
 			require.NoError(t, err)
-			_, err = l.Lock(t.Context(), job)
+			_, err = other.Lock(t.Context(), job)
 			require.ErrorIs(t, err, gocronclatter.ErrSkipped)
 		}
 	})

@@ -8,7 +8,7 @@
 // gocron does not delay therefore runs at most once: it is lost if its node crashes. For retries, use a
 // schedule of package workqueue.
 //
-// A tick costs one write with an Elector. With a Locker it costs three writes, and one read on each node.
+// A tick costs one write with an Elector. With a Locker it costs three writes, and two reads on each node.
 //
 // With an Elector, Job.RunNow runs only on the leader. At a change of leader, a delayed tick can run twice,
 // a node whose clock is ahead misses the ticks that it has already passed, and one interval of a
