@@ -8,12 +8,33 @@ import (
 	"github.com/clatter-go/clatter/node/internal/attach"
 )
 
+const drainPoll = 20 * time.Millisecond
+
+// dismissCallers begins the drain before Leave does. It reports true once no session is left, and false if
+// giveUp is closed first.
+func (h *Handler) dismissCallers(giveUp <-chan struct{}) bool {
+	h.stopServing()
+	poll := time.NewTicker(drainPoll)
+	defer poll.Stop()
+	for open := h.sessions.all(); len(open) > 0; open = h.sessions.all() {
+		for _, s := range open {
+			s.windDown()
+		}
+		select {
+		case <-poll.C:
+		case <-giveUp:
+			return false
+		}
+	}
+	return true
+}
+
 // drain closes each session once its caller relies on nothing. Sessions are renewed up to the last
 // call of the plan, and their tasks are interrupted together with those of the node's handlers.
 func (h *Handler) drain(ctx context.Context, plan attach.Plan) {
 	h.plan.Store(&plan)
 	h.stopServing()
-	poll := time.NewTicker(20 * time.Millisecond)
+	poll := time.NewTicker(drainPoll)
 	defer poll.Stop()
 	for open := h.sessions.all(); len(open) > 0; open = h.sessions.all() {
 		if plan.GiveUp.Err() != nil || ctx.Err() != nil {

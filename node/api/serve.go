@@ -21,14 +21,42 @@ const streamWindow = 64 << 10
 // Serve serves HTTP/1.1 and HTTP/2 on l, and closes it. It returns nil when the node has left or is
 // closed, so callers can still give back their holds during Leave.
 //
+// [node.Run] waits for its functions before it calls Leave. When it stops, Serve therefore tells the callers
+// that the node is closing, and returns nil as soon as they have given everything back. The API is served in
+// the background until the node has left.
+//
 // config may be nil on loopback or a Unix socket. Elsewhere it is required, and must verify client
 // certificates unless the [Config] has Authenticate or TokenFile.
 func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 	if l == nil {
 		return invalid("the listener of the API is nil")
 	}
-	defer func() { _ = l.Close() }() // the server has usually closed it
+	if err := h.checkListener(l, config); err != nil {
+		_ = l.Close() // the first error says more
+		return err
+	}
 
+	var err error
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		err = h.serveUntilClosed(l, config)
+	}()
+	select {
+	case <-ended:
+		return err
+	case <-h.host.RunStopping:
+	}
+
+	h.keeper.Go(func(context.Context) { <-ended }) // so that the node's Close waits for the server
+	if h.dismissCallers(ended) {
+		return nil
+	}
+	return err
+}
+
+// checkListener refuses a listener through which strangers could call.
+func (h *Handler) checkListener(l net.Listener, config *tls.Config) error {
 	secure := config != nil && (h.cfg.Authenticate != nil || h.cfg.TokenFile != "" ||
 		config.ClientAuth >= tls.VerifyClientCertIfGiven || config.GetConfigForClient != nil)
 	if !secure && !ingress.IsLocalAddr(l.Addr()) {
@@ -37,6 +65,12 @@ func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
 	if config != nil && config.ClientAuth >= tls.VerifyClientCertIfGiven && config.ClientCAs == nil && config.GetConfigForClient == nil {
 		return invalid("the TLS configuration of the API has no ClientCAs, so it would accept certificates of any public authority")
 	}
+	return nil
+}
+
+// serveUntilClosed returns when the node is closed or l fails.
+func (h *Handler) serveUntilClosed(l net.Listener, config *tls.Config) error {
+	defer func() { _ = l.Close() }() // the server has usually closed it
 	defer certfile.Watch(&h.host.Files, "certificate", h.log, func() *tls.Config { return config })()
 
 	// Above the limits, so that a client is refused and does not queue its renewals behind its watches.
