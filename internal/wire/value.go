@@ -92,7 +92,12 @@ func MarshalPayload(v any, limit int, cluster Version) ([]byte, error) {
 func UnmarshalValue(b []byte, v any) error { return unmarshalValue(b, v, false) }
 
 // UnmarshalPayload decodes what its reader consumes, such as a payload or a result, into v.
-func UnmarshalPayload(b []byte, v any) error { return unmarshalValue(b, v, true) }
+func UnmarshalPayload(b []byte, v any) error {
+	if reason, dropped := WhyDropped(b); dropped {
+		return fmt.Errorf("the task is done, but its result was dropped: %q", reason)
+	}
+	return unmarshalValue(b, v, true)
+}
 
 func unmarshalValue(b []byte, v any, consumed bool) (err error) {
 	into := reflect.ValueOf(v)

@@ -105,7 +105,7 @@ func TestElementsAreCountedBeforeTheyAreDecoded(t *testing.T) {
 
 		var writes, checks []string
 		for i := range 128 {
-			writes = append(writes, fmt.Sprintf(`{"key":"%d","value":"","delete":false,"ttlMs":0}`, i))
+			writes = append(writes, fmt.Sprintf(`{"key":"%d","value":"","delete":false,"ttlMs":1}`, i))
 			checks = append(checks, fmt.Sprintf(`{"key":"%d","revision":0}`, i))
 		}
 		zipped.ok("Txn", "%s", gzipped(fmt.Appendf(nil, `{"writes":[%s],"checks":[%s]}`, strings.Join(writes, ","), strings.Join(checks, ","))))

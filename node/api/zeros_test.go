@@ -1,0 +1,37 @@
+package api_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/api"
+)
+
+func TestAZeroIsNotTakenForAMissingLimit(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		for _, call := range [][2]string{
+			{"Put", `{"key":"k","ttlMs":%d}`},
+			{"Put", `{"key":"k","keepTtl":true,"ttlMs":%d}`},
+			{"Txn", `{"writes":[{"key":"k","ttlMs":%d}]}`},
+			{"SubmitTask", `{"queue":"q","payload":1,"timeoutMs":%d}`},
+			{"SubmitTask", `{"queue":"q","payload":1,"maxAttempts":%d}`},
+			{"Allow", `{"name":"l","rate":1000,"tokens":%d}`},
+		} {
+			c.fails("invalid", call[0], call[1], 0)
+			c.ok(call[0], call[1], 10)
+		}
+
+		c.ok("Put", `{"key":"permanent"}`)
+		require.Equal(t, "0", c.ok("GetTTL", `{"key":"permanent"}`).get("ttlMs"))
+	})
+}
+
+func TestARefusedTransactionNamesOnlyTheExceededLimit(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, _ *node.Node, c client) {
+		r := c.fails("invalid", "Txn", `{"checks":[%s{"key":"k"}]}`, strings.Repeat(`{"key":"k"},`, 128))
+		require.Contains(t, r.get("message"), "at most 128 checks, but this one has 129")
+	})
+}
