@@ -141,9 +141,8 @@ export declare class Client {
     lead(name: string, run: (hold: Lease) => unknown, value?: string | Uint8Array): Promise<void>;
     /**
      * Handles one task at a time until close or SIGTERM. The return value is its result, and an exception fails it.
-     * It stops waiting for a handler that still runs one TTL after its timeout, or ten minutes after a cancellation,
-     * unless maxHung of them (100 by default) already hang. Passing maxHung shortens the ten minutes to one TTL.
-     * With a maxHung of 0, calls of the handler never overlap.
+     * Calls of the handler never overlap, unless you pass maxHung. It then stops waiting for a handler that still runs
+     * one TTL after its timeout or a cancellation, until maxHung of them hang.
      * @param {string} queue @param {(task: Task) => unknown} handler
      * @param {WorkOptions} options The timeout is for tasks without their own.
      */
@@ -174,12 +173,10 @@ declare class Session {
     reserve(request: Message): Promise<Task | undefined>;
     /** @param {Task} task @param {Message} end */
     finish(task: Task, end: Message): Promise<void>;
-    /**
-     * Whether a handler has outlived its attempt, and also its timeout or the grace after a cancellation.
-     * A program that handles SIGTERM itself closes the client, so those two shorten the grace to the length of a drain.
-     * @param {Task} task @param {number} cancelGraceMs
-     */
-    hasGivenUp(task: Task, cancelGraceMs: number): boolean;
+    /** Whether a handler has outlived an attempt that was cancelled or has timed out. @param {Task} task */
+    hasGivenUp(task: Task): boolean;
+    /** Whether the program has closed the client on SIGTERM, and the time of a drain has passed since. */
+    get ownDrainOverdue(): boolean;
     windDown(): void;
     close(): Promise<void>;
 }

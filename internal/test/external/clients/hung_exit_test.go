@@ -114,7 +114,7 @@ func TestSIGTERMEndsAWorkerAfterItsDrainIfItsHandlerHangs(t *testing.T) {
 		for name, task := range map[string]stuckTask{
 			"cancelled":                    {reason: "lost", message: "task cancelled"},
 			"cancelled during the drain":   {reason: "lost", message: "task cancelled", duringDrain: true},
-			"cancelled, without overlaps":  {reason: "lost", message: "task cancelled", maxHung: "0"},
+			"cancelled, with overlaps":     {reason: "lost", message: "task cancelled", maxHung: "1"},
 			"lost with its session":        {reason: "session-expired", message: "scripted"},
 			"timed out and still reserved": {timeout: `,"timeoutMs":"1"`},
 		} {

@@ -30,16 +30,15 @@ type hang struct {
 }
 
 var hangs = []hang{
-	{queue: "timed-out", timeout: time.Second, replaced: true},
-	{queue: "cancelled", cancel: true},
-	{queue: "cancelled-within-its-timeout", cancel: true, timeout: time.Hour},
-	{queue: "cancelled-with-a-limit", cancel: true, maxHung: "100", replaced: true},
-	{queue: "slow"},
-	{queue: "slow-within-its-timeout", timeout: time.Hour},
-	{queue: "concurrency-1", timeout: time.Second, concurrency: 1},
-	{queue: "turned-off", timeout: time.Second, maxHung: "0"},
+	{queue: "timed-out-by-default", timeout: time.Second},
+	{queue: "cancelled-by-default", cancel: true},
+	{queue: "timed-out", timeout: time.Second, maxHung: "100", replaced: true},
+	{queue: "cancelled", cancel: true, maxHung: "100", replaced: true},
+	{queue: "slow", maxHung: "100"},
+	{queue: "slow-within-its-timeout", timeout: time.Hour, maxHung: "100"},
+	{queue: "concurrency-1", timeout: time.Second, concurrency: 1, maxHung: "100"},
 	{queue: "at-the-limit", timeout: time.Second, maxHung: "1", tasks: 2},
-	{queue: "timed-out-twice", timeout: time.Second, tasks: 2, replaced: true},
+	{queue: "timed-out-twice", timeout: time.Second, maxHung: "100", tasks: 2, replaced: true},
 }
 
 func TestWorkersOfAllLanguagesReplaceOnlyHandlersThatHang(t *testing.T) {
@@ -60,11 +59,11 @@ func TestWorkersOfAllLanguagesReplaceOnlyHandlersThatHang(t *testing.T) {
 		ctx, n := t.Context(), join(t, startAgent(t))
 		var workers sync.WaitGroup
 		t.Cleanup(workers.Wait)
-		// Go has a fixed limit, and gives a cancelled handler no extra time.
-		common := slices.DeleteFunc(slices.Clone(hangs), func(h hang) bool { return h.maxHung == "1" || (h.cancel && !h.replaced) })
+		// Go has a fixed limit.
+		common := slices.DeleteFunc(slices.Clone(hangs), func(h hang) bool { return h.maxHung == "1" })
 		runHangs(t, n, common, func(h hang, q *workqueue.Queue[string]) {
 			size := 2
-			if h.maxHung == "0" {
+			if h.maxHung == "" {
 				size = 1
 			}
 			workers.Go(func() { _ = q.Handle(ctx, goHandler(ctx, n), workqueue.Workers{N: size}) })
@@ -145,7 +144,7 @@ def handle(task):
         time.sleep(0.05)
     for ahead, patience in (int(sys.argv[3]), 1.5), (int(sys.argv[4]), None):
         print("replaced" if replaced.wait(patience) else "kept")
-clatter.Client(sys.argv[1], token=sys.argv[2]).work("q", handle)`,
+clatter.Client(sys.argv[1], token=sys.argv[2]).work("q", handle, max_hung=1)`,
 	"js": `
 import { setTimeout as sleep } from 'node:timers/promises';
 const clock = performance.now.bind(performance);
@@ -159,18 +158,16 @@ await new Client([process.argv[2]], { token: process.argv[3] }).work('q', async 
   console.log(await Promise.race([replaced, sleep(1500, 'kept')]));
   ahead = Number(process.argv[5]);
   console.log(await replaced);
-});`,
+}, { maxHung: 1 });`,
 }
 
-func TestAStoppedHandlerIsKeptUntilItsTimeoutOrTenMinutesAfterACancellation(t *testing.T) {
+func TestMaxHungReplacesAHandlerOneTTLAfterItsTimeoutOrACancellation(t *testing.T) {
 	inEachLanguage(t, func(t *testing.T, l language) {
 		const hour = `,"timeoutMs":"3600000"`
 		for name, c := range map[string]struct{ reason, message, timeout, keptAt, replacedAt string }{
-			"cancelled":                {"lost", "task cancelled", "", "540", "600"},
-			"cancelled, long timeout":  {"lost", "task cancelled", hour, "540", "600"},
-			"cancelled, short timeout": {"lost", "task cancelled", `,"timeoutMs":"120000"`, "60", "130"},
-			"lost reservation":         {"lost", "scripted", hour, "3000", "3610"},
-			"restarted agent":          {"session-expired", "scripted", hour, "3000", "3610"},
+			"cancelled":        {"lost", "task cancelled", hour, "0", "10"},
+			"lost reservation": {"lost", "scripted", hour, "3000", "3610"},
+			"restarted agent":  {"session-expired", "scripted", hour, "3000", "3610"},
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -211,7 +208,7 @@ def handle(task):
         print("2 ends")
 for n in 1, 2, 3:
     client.submit("q", n, timeoutMs=1000, maxAttempts=1)
-clatter.Client(sys.argv[1]).work("q", handle)`)
+clatter.Client(sys.argv[1]).work("q", handle, max_hung=1)`)
 	require.Equal(t, []string{"1 main", "2 stand-in", "2 ends", "3 main"}, []string{next(), next(), next(), next()})
 }
 
@@ -229,9 +226,9 @@ def handle(task):
     print(task.payload)
 for n in 1, 2, 3:
     client.submit("q", n, timeoutMs=1000, maxAttempts=1)
-clatter.Client(sys.argv[1]).work("q", handle)`)
+clatter.Client(sys.argv[1]).work("q", handle, max_hung=1)`)
 	require.Equal(t, []string{"1", "3"}, []string{next(), next()})
-	require.NoError(t, p.Await("set max_hung=0"))
+	require.NoError(t, p.Await("remove max_hung"))
 }
 
 // hangingWorker has the default TTL, and hangs in the first of its two tasks.
@@ -239,10 +236,10 @@ var hangingWorker = map[string]string{
 	"py": `
 for n in 1, 2:
     client.submit("q", n, timeoutMs=1000, maxAttempts=1)
-clatter.Client(sys.argv[1]).work("q", lambda task: time.sleep(3600) if task.payload == 1 else print("next"))`,
+clatter.Client(sys.argv[1]).work("q", lambda task: time.sleep(3600) if task.payload == 1 else print("next"), max_hung=1)`,
 	"js": `
 for (const n of [1, 2]) await client.submit('q', n, { timeoutMs: 1000, maxAttempts: 1 });
-await new Client([process.argv[2]]).work('q', (task) => task.payload === 1 ? new Promise(() => setInterval(() => {}, 1000)) : console.log('next'));`,
+await new Client([process.argv[2]]).work('q', (task) => task.payload === 1 ? new Promise(() => setInterval(() => {}, 1000)) : console.log('next'), { maxHung: 1 });`,
 }
 
 func TestAReplacedHandlerDoesNotOutlastSIGTERM(t *testing.T) {

@@ -77,34 +77,31 @@ await show(() => client.work('q', console.log, { max_hung: -1 }));`,
 	})
 }
 
-func TestNodeReportsUnknownOptionsWithoutTheirValues(t *testing.T) {
+func TestNodeRefusesOptionsThatItWouldIgnoreAndShowsNoValue(t *testing.T) {
 	t.Parallel()
-	_, next := launch(t, languages[1].program(t, `
-import { Client } from './clatter.mjs';
-console.warn = console.log;
-const agents = ['http://127.0.0.1:1'], log = (what) => console.log('own:', what);
-const config = { log, ttl: 1, db_url: 'secret', dbUrl: 'secret', get lazy() { throw new Error(); } };
-for (let i = 0; i < 3; i++) new Client(agents, config);
-new Client(agents, { log, ttlMs: 1, ttl_ms: 2 });
-new Client(agents, { log: 'debug', '%s\n': 'secret' });
-new Client(agents, 'secret');
-
-const client = new Client(agents, Object.create({ log }));
+	_, next := languages[1].script(t, startAgent(t), `
+const show = (run) => Promise.resolve().then(run).then(() => console.log('accepted'), (error) => console.log(String(error)));
+const agents = [process.argv[2]];
+for (const options of [{ ttl: 1, db_url: 'secret', get lazy() { throw new Error(); } }, { ttlMs: 1, ttl_ms: 2 }, 'secret', { ttl_ms: 1 }]) {
+  await show(() => new Client(agents, options));
+}
+await show(() => client.lock('l', () => {}, 100));
+await show(() => client.submit('q', 1, 100));
+await show(() => client.submit('q', 1, { delayMs: NaN }));
+await show(() => client.lock('l', () => {}, { waitMs: Infinity }));
 client.close();
-for (const options of [{ timeout_ms: 1, maxHung: 0 }, { timeout: 1 }, 5]) await client.work('q', () => {}, options).catch((error) => console.log(String(error)));
+for (const options of [{ timeout_ms: 1, maxHung: 0 }, { timeout: 1 }, { timeoutMs: NaN }]) await show(() => client.work('q', () => {}, options));`)
 
-let lines = 0;
-for (let i = 0; i < 1000; i++) new Client(agents, { log: () => lines++, [i]: 1 });
-console.log(lines < 100 ? 'limited' : 'flooded');`, nil))
-
+	const notAnObject = "TypeError: pass fields and options as an object, such as { waitMs: 100 }"
 	for _, want := range []string{
-		`own: new Client ignores "ttl", "db_url", "dbUrl", "lazy"`,
-		`own: new Client ignores "ttl_ms"`,
-		`clatter: new Client ignores "%s\n": its options are token, tls, ttlMs, log`,
-		`clatter: new Client ignores its options: pass an object with any of token, tls, ttlMs, log`,
+		`TypeError: new Client does not understand "ttl", "db_url", "lazy": its options are token, tls, ttlMs, log`,
+		`TypeError: new Client does not understand "ttl_ms": its options are token, tls, ttlMs, log`,
+		`TypeError: new Client does not understand its options: pass an object with any of token, tls, ttlMs, log`,
+		"accepted", notAnObject, notAnObject,
+		`TypeError: "delayMs" is not a finite number: convert it to an array, an object or a string`,
+		"accepted", "accepted",
 		`TypeError: work does not understand "timeout": its options are timeoutMs, maxHung`,
-		`TypeError: work does not understand its options: pass an object with any of timeoutMs, maxHung`,
-		`limited`,
+		"TypeError: timeoutMs must be 0 or more",
 	} {
 		require.Equal(t, want, next())
 	}

@@ -27,6 +27,7 @@ type scenario struct {
 	stop    bool // its worker is stopped while it runs, and it has only one attempt
 
 	state, err, result string
+	dropped            bool // waiters learn why the task has no result
 	runs               int64
 }
 
@@ -40,9 +41,9 @@ var scenarios = []scenario{
 	{claim: "Discard is not retried", act: "discard", state: "discarded", err: "planned", runs: 1},
 	{claim: "Snooze uses no attempt", act: "snooze", state: "done", result: "ok", runs: 3},
 	{claim: "a handler may finish its own task", act: "finish", state: "dead", err: "planned", runs: 1},
-	{claim: "a result that cannot be encoded is dropped", act: "unencodable", state: "done", runs: 1},
-	{claim: "a result above its limit is dropped", act: "large", state: "done", runs: 1},
-	{claim: "a result above the limit of a request is dropped", act: "huge", state: "done", runs: 1},
+	{claim: "a result that cannot be encoded is dropped", act: "unencodable", state: "done", dropped: true, runs: 1},
+	{claim: "a result above its limit is dropped", act: "large", state: "done", dropped: true, runs: 1},
+	{claim: "a result above the limit of a request is dropped", act: "huge", state: "done", dropped: true, runs: 1},
 	{claim: "the task's timeout fails the attempt", act: "wait", timeout: time.Second, state: "dead", runs: 2},
 	{claim: "the worker's timeout fails the attempt", act: "wait", queue: "timed", state: "dead", runs: 2},
 	{claim: "a return after the timeout counts", act: "late", timeout: time.Second, state: "done", result: "ok", runs: 1},
@@ -179,6 +180,10 @@ func (s scenario) requireEnd(ctx context.Context, t *testing.T, q *workqueue.Que
 	require.NoError(t, err, s.claim)
 	require.Equal(t, s.state, end.State, s.claim)
 	require.Contains(t, end.Err, s.err, s.claim)
+	if s.dropped && len(end.Value) > 0 { // in Go, SetResult gives the reason to the handler instead
+		require.ErrorContains(t, end.Into(new(any)), "its result was dropped", s.claim)
+		return
+	}
 	var result string
 	if len(end.Value) > 0 {
 		require.NoError(t, end.Into(&result), s.claim)

@@ -24,7 +24,7 @@ type exchange struct {
 
 	Session, RequestID, AfterRevision string
 	WaitMs                            int
-	Reservation                       string
+	Reservation, ResultError          string
 	Overloaded                        bool
 }
 

@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"net/http"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,5 +61,83 @@ JSON.stringify = (fields) => (console.log(fields.requestId ? 'True' : 'False'), 
 await client.call('AddCounter', { name: 'c', delta: 1, requestId: '' });`,
 		}[l.name])
 		require.Equal(t, []string{"invalid", "True"}, []string{next(), next()})
+	})
+}
+
+func TestAMissingValueIsRefusedInEveryPartOfATransaction(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		_, next := l.script(t, startAgent(t), map[string]string{
+			"py": `
+for write, more in [({}, {"checks": None}), ({}, {"guards": None}), ({"ttl_ms": None}, {}), ({"value": None}, {}), ({"ttl_ms": 9}, {"checks": []})]:
+    try:
+        print(*client.call("Txn", writes=[{"key": "k", **write}], **more))
+    except clatter.Error as error:
+        print(error.reason)`,
+			"js": `
+const u = undefined;
+for (const [write, more] of [[{}, { checks: u }], [{}, { guards: u }], [{ ttl_ms: u }], [{ value: u }], [{ ttl_ms: 9 }, { checks: [] }]]) {
+  console.log(await client.call('Txn', { writes: [{ key: 'k', ...write }], ...more }).then((a) => Object.keys(a)[0], (error) => error.reason));
+}`,
+		}[l.name])
+		for i, want := range []string{"invalid", "invalid", "invalid", "invalid", "revision"} {
+			require.Equal(t, want, next(), "line %d", i)
+		}
+	})
+}
+
+func TestAWaiterLearnsWhyAResultWasDropped(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		_, next := l.script(t, startAgent(t), map[string]string{
+			"py": `
+results = [None, float("nan"), "x" * 100_000, "x" * 2_000_000]
+threading.Thread(target=client.work, args=("q", lambda task: results[task.payload]), daemon=True).start()
+for i in range(4):
+    end = client.call("WaitTask", queue="q", id=client.submit("q", i))
+    print(end["state"] + end["resultJson"], end.get("resultError", "none"))`,
+			"js": `
+const results = [undefined, NaN, 'x'.repeat(100_000), 'x'.repeat(2_000_000)];
+void client.work('q', (task) => results[task.payload]);
+for (const i of results.keys()) {
+  const end = await client.call('WaitTask', { queue: 'q', id: await client.submit('q', i) });
+  console.log(end.state + end.resultJson, end.resultError ?? 'none');
+}`,
+		}[l.name])
+		for _, reason := range []string{"none$", "(float|finite)", "65536", "too large"} {
+			require.Regexp(t, "^done .*"+reason, next())
+		}
+	})
+}
+
+func TestADroppedResultFinishesItsTaskAtAnAgentThatTakesNoReason(t *testing.T) {
+	inEachLanguage(t, func(t *testing.T, l language) {
+		var reserved atomic.Bool
+		finished := make(chan struct{})
+		urls := scriptedAgents(t, func(x exchange) {
+			switch {
+			case x.method == "OpenSession":
+				x.answer(opened, 1)
+			case x.method == "ReserveTask" && !reserved.Swap(true):
+				x.answer(`{"task":{"reservation":"r","id":"d1","attempt":1,"token":"7","validForMs":600000,"payloadJson":"1"}}`)
+			case x.method == "ReserveTask":
+				<-x.r.Context().Done()
+			case x.ResultError != "":
+				http.Error(x.w, `{"code":"invalid_argument","message":"unknown field"}`, http.StatusBadRequest)
+			case x.method == "FinishTask":
+				close(finished)
+				x.answer("{}")
+			default:
+				x.answer(renewed, 600000)
+			}
+		})
+		launch(t, l.program(t, scriptSetup[l.name]+map[string]string{
+			"py": `clatter.Client(sys.argv[1], token=sys.argv[2]).work("q", lambda task: object())`,
+			"js": `await new Client([process.argv[2]], { token: process.argv[3] }).work('q', () => NaN);`,
+		}[l.name], nil, urls[0], token))
+
+		select {
+		case <-finished:
+		case <-limited(t).Done():
+			t.Error("the task was not finished")
+		}
 	})
 }
