@@ -122,7 +122,7 @@ func (a *app) twophaseWarnings(s twophase.Status) {
 	for _, d := range s.Decided {
 		for _, b := range d.Branches {
 			if why := d.Lost[b.Participant]; why != "" {
-				a.warn("transaction %s has lost its branch in %s: %s; repair the data, and when none of its branches is in doubt, delete the key %s",
+				a.warn("transaction %s has lost its branch in %s: %s; repair the data, and then delete the key %s",
 					display.Name(d.Transaction), display.Quote(b.Participant), display.Text(why), display.Text(d.Key))
 			}
 		}
