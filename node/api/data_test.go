@@ -266,7 +266,7 @@ func TestADrainedInstanceIsNotListed(t *testing.T) {
 	})
 }
 
-func TestRandomRequestIDsDoNotCountAsOnceKeys(t *testing.T) {
+func TestTheLimitOnceKeysDoesNotApplyToAProgramsRequestIDs(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
 		require.NoError(t, n.Admin().SetLimit(t.Context(), node.LimitOnceKeys, 1))
 		for i, call := range [][2]string{
@@ -277,6 +277,6 @@ func TestRandomRequestIDsDoNotCountAsOnceKeys(t *testing.T) {
 			require.Equal(t, c.ok(call[0], request, call[1], i).Body, c.ok(call[0], request, call[1], i).Body)
 		}
 		c.ok("Put", `{"key":"k","requestId":"payment-1"}`)
-		c.fails("full", "Put", `{"key":"k","requestId":"payment-2"}`)
+		c.ok("Put", `{"key":"k","requestId":"payment-2"}`)
 	})
 }

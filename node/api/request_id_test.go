@@ -47,7 +47,7 @@ func TestAFullClusterRefusesOnlyTheRequestIDsThatAProgramHasChosen(t *testing.T)
 
 		program.ok("AddCounter", add, "payment-1")
 		program.ok("AddCounter", add, numberedUUID(1e9))
-		callAll(unmarked, 300) // these use up the small room that any once key has
+		callAll(unmarked, 700) // these use up the small room that any once key has
 		fillMemory(t, n, command.WorkHeadroom)
 
 		program.fails("full", "AddCounter", add, nextID())
@@ -63,6 +63,6 @@ func TestAFullClusterRefusesOnlyTheRequestIDsThatAProgramHasChosen(t *testing.T)
 		}
 		visits, err := n.Counter("visits").Add(t.Context(), 0)
 		require.NoError(t, err)
-		require.EqualValues(t, 2+300+400+1, visits, "no repeat has had an effect")
+		require.EqualValues(t, 2+700+400+1, visits, "no repeat has had an effect")
 	})
 }

@@ -134,9 +134,9 @@ func startVoters(ctx context.Context, t *testing.T) ([]agent, *node.Node) {
 // useUpFreeIDs stores more named calls than the room of their own, which a full cluster still admits.
 func useUpFreeIDs(ctx context.Context, t *testing.T, n *node.Node) {
 	var wg sync.WaitGroup
-	for i := range 500 {
+	for i := range 2000 {
 		wg.Go(func() {
-			_, err := n.KV("").Put(ctx, "named", nil, kv.OnceKey(fmt.Sprintf("%0250d", i)))
+			_, err := n.KV("").Put(ctx, "named", nil, kv.OnceKey(fmt.Sprint(i)))
 			assert.NoError(t, err)
 		})
 	}
