@@ -57,6 +57,7 @@ func TestAnActionAppliesToWhatTheUserSaw(t *testing.T) {
 		{"only the counted runs are redriven", d.countedRuns},
 		{"a schedule's page has its state and actions", d.schedulePage},
 		{"a tab counts what it lists", d.scheduledTab},
+		{"cut retention", d.cutRetention},
 		{"a refused value stays in its dialog", d.refusedValue},
 		{"values go with the permission", d.withdrawnValues},
 		{"a hidden lock has no link", d.hiddenLock},
@@ -312,6 +313,25 @@ func (d *desk) scheduledTab(t *testing.T, b *tab) {
 	submitOrder(t, q, workqueue.Delay(time.Hour))
 	b.rows(taskRows, 3)
 	b.see(".tabs a", "Scheduled3")
+
+	submitOrder(t, q, workqueue.OrderKey("k"))
+	submitOrder(t, q, workqueue.OrderKey("k"))
+	b.open("queue?name=later&state=ready")
+	b.rows(taskRows, 2)
+	b.see(".tabs a", "Ready2")
+}
+
+func (d *desk) cutRetention(t *testing.T, b *tab) {
+	admin := d.node.Admin()
+	require.NoError(t, admin.SetLimit(t.Context(), node.LimitQueueFinishedTasks, 1))
+	q := openOrderQueue(t, d.node, "cut")
+	submitOrder(t, q)
+	submitOrder(t, q)
+	drain(t, q, func(order) error { return nil })
+	require.NoError(t, admin.SetLimit(t.Context(), node.LimitQueueFinishedTasks, 100_000))
+
+	b.open("queue?name=cut&state=cancelled")
+	b.see("main", "A limit has dropped tasks that finished more than")
 }
 
 func (d *desk) refusedValue(t *testing.T, b *tab) {

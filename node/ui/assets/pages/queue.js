@@ -40,6 +40,7 @@ function settings({settings: s, undecodable}) {
     ['Concurrency', marked('concurrency', limit(s.concurrency))], ['Per fair key', marked('concurrency_per_key', limit(s.concurrency_per_key))],
     ['Rate', marked('rate', s.rate_starts > 0 && s.rate_per_ns > 0 ? `${count(s.rate_starts)} per ${nanos(s.rate_per_ns)}` : 'unlimited')],
     ['Capacity', s.max_ready > 0 && limit(s.max_ready)],
+    ['Max attempts', s.max_attempts > 0 && count(s.max_attempts)], ['Timeout', s.timeout_ns > 0 && nanos(s.timeout_ns)],
     ['Retention', s.retention_ns > 0 && nanos(s.retention_ns)], ['Dead letters kept', s.dead_retention_ns > 0 && nanos(s.dead_retention_ns)],
     ['Undecodable', undecodable > 0 && badge(count(undecodable), 'bad')],
   ]);
