@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +44,10 @@ func TestAdoptChangesALimitOnlyWithManage(t *testing.T) {
 		assert.Equal(t, 1, log.count("limit.Adopt needs manage"))
 		assert.Equal(t, 3, left(1, "the leader", 1000))
 		assert.Equal(t, 1, left(0, "a manager", 2))
+
+		route := limit.Handler(c.Node(1).Limiter("app/l", limit.Limit{Rate: 500}), func(*http.Request) string { return "" }, http.NotFoundHandler())
+		route.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
+		assert.Equal(t, 1, left(app, "after a handler", 1000))
 	}, logTo(&log), nodetest.Configure(func(_ int, c *node.Config) {
 		c.Authorize = node.AuthorizeFunc(func(a node.Access) error {
 			if a.Node == "n1" && a.Action == node.ActionManage {

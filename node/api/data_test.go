@@ -266,7 +266,7 @@ func TestADrainedInstanceIsNotListed(t *testing.T) {
 	})
 }
 
-func TestTheLimitOnceKeysDoesNotApplyToAProgramsRequestIDs(t *testing.T) {
+func TestOtherCallsDoNotPushOutTheRequestIDOfAProgram(t *testing.T) {
 	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
 		require.NoError(t, n.Admin().SetLimit(t.Context(), node.LimitOnceKeys, 1))
 		for i, call := range [][2]string{
@@ -276,7 +276,14 @@ func TestTheLimitOnceKeysDoesNotApplyToAProgramsRequestIDs(t *testing.T) {
 			const request = `{%s,"requestId":"9b1deb4d-3b7d-4bad-9bdd-%012d"}`
 			require.Equal(t, c.ok(call[0], request, call[1], i).Body, c.ok(call[0], request, call[1], i).Body)
 		}
-		c.ok("Put", `{"key":"k","requestId":"payment-1"}`)
-		c.ok("Put", `{"key":"k","requestId":"payment-2"}`)
+
+		const add = `{"name":"c","delta":1,"requestId":%q}`
+		for _, id := range []string{"payment-1", numberedUUID(1)} {
+			first := c.ok("AddCounter", add, id).Body
+			time.Sleep(2 * time.Minute)
+			c.ok("AddCounter", add, id+"-other")
+			c.ok("AddCounter", add, numberedUUID(len(id)))
+			require.Equal(t, first, c.ok("AddCounter", add, id).Body)
+		}
 	})
 }

@@ -42,9 +42,9 @@ func TestADeployWithANewRateKeepsServing(t *testing.T) {
 			}
 		}
 		require.Equal(t, 3, served(limiter(0, 3, limit.Adopt)))
-		require.Equal(t, 3, served(limiter(1, 8, limit.DefaultPolicy)))
 		require.Equal(t, 3, served(limiter(1, 8, limit.UseStored)))
 		require.Equal(t, 1, log.Count("OnMismatch: limit.Adopt"))
+		require.Equal(t, 8, served(limiter(1, 8, limit.DefaultPolicy)))
 
 		for range 2 { // both versions serve
 			require.Equal(t, 4, served(limiter(1, 4, limit.Adopt)))
