@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -61,4 +62,19 @@ func TestAFullClusterSaysSoAndItsLimitIsRaised(t *testing.T) {
 	var limits []node.LimitUsage
 	c.json(t, &limits, "limits")
 	require.Equal(t, node.LimitUsage{Name: node.LimitMemoryBytes, Max: info.MemoryBytes * 5 / 4, Used: limits[0].Used, Hard: true}, limits[0])
+}
+
+func TestAnEmptySearchSaysThatALimitHasCutTheRetention(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	c := newCluster(t, 1)
+	search := func() string { return c.pipe(t, "", "tasks", "list", "mail", "--key=k", "--state=all").stderr }
+	c.ok(t, "limits", "set", "queue_finished_tasks", "1", "--yes")
+	for range 2 {
+		id := strings.TrimSpace(c.ok(t, "tasks", "submit", "mail", "{}", "--create"))
+		require.NotContains(t, search(), "may be missing")
+		c.ok(t, "tasks", "cancel", "mail", id, "--yes")
+	}
+	require.Contains(t, search(), "may be missing")
+	require.Contains(t, c.ok(t, "queues", "show", "mail"), "Cut by a limit to")
 }
