@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,9 +21,6 @@ func queuesSetCommand(a *app) *cobra.Command {
 		if err := rejectEmpty(flags, "concurrency", "concurrency-per-key", "rate", "burst"); err != nil {
 			return err
 		}
-		if err := checkDefaultBurst(ctx, in, args[0], limits); err != nil {
-			return err
-		}
 		if err := in.Override(ctx, args[0], limits); err != nil {
 			return err
 		}
@@ -36,26 +32,6 @@ func queuesSetCommand(a *app) *cobra.Command {
 	flags.StringVar(&limits.Burst, "burst", "", "`number` of starts that --rate allows at once (default those of half a second)")
 	return cmd
 }
-
-// checkDefaultBurst refuses a rate without a burst if its default would replace a smaller burst that was chosen.
-func checkDefaultBurst(ctx context.Context, in *inspect.Inspector, queue string, limits inspect.Limits) error {
-	to, unparsed := inspect.ParseLimiterLimit(limits.Rate, "")
-	if unparsed != nil || limits.Burst != "" {
-		return nil //nolint:nilerr // there is no counted rate, or Override reports the mistake
-	}
-	q, err := in.Queue(ctx, queue)
-	if err != nil {
-		return err
-	}
-	old := q.Settings
-	chosen := old.RateStarts > 0 && old.RateBurst < halfSecondOf(float64(old.RateStarts), old.RatePer)
-	if burst := halfSecondOf(to.Rate, to.Per); chosen && burst > old.RateBurst {
-		return usageErrorf("the burst would rise from %d to %d: give --burst", old.RateBurst, burst)
-	}
-	return nil
-}
-
-func halfSecondOf(starts float64, per time.Duration) int { return int(starts / per.Seconds() / 2) }
 
 func queuesResetCommand(a *app) *cobra.Command {
 	return &cobra.Command{

@@ -82,8 +82,33 @@ func (in *Inspector) Override(ctx context.Context, queue string, l Limits) error
 	if err != nil {
 		return err
 	}
-	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.Override(ctx, o) })
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error {
+		if err := checkDefaultBurst(ctx, q, o.Rate); err != nil {
+			return err
+		}
+		return q.Override(ctx, o)
+	})
 }
+
+// checkDefaultBurst refuses a rate without a burst if its default would replace a smaller burst that was chosen.
+func checkDefaultBurst(ctx context.Context, q *workqueue.Queue[rawPayload], to workqueue.Rate) error {
+	if to.Per == 0 || to.Burst != 0 {
+		return nil
+	}
+	stats, err := q.Stats(ctx)
+	if err != nil {
+		return err
+	}
+	old := stats.Settings.Rate
+	chosen := old.Starts > 0 && old.Burst < defaultBurst(old)
+	if burst := defaultBurst(to); chosen && burst > old.Burst {
+		return invalid("the burst would rise from %d to %d: give the burst too", old.Burst, burst)
+	}
+	return nil
+}
+
+// defaultBurst returns the starts of half a second.
+func defaultBurst(r workqueue.Rate) int { return int(float64(r.Starts) / r.Per.Seconds() / 2) }
 
 // ResetOverrides removes all that Override has set.
 func (in *Inspector) ResetOverrides(ctx context.Context, queue string) error {
