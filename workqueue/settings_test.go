@@ -67,3 +67,18 @@ func TestALaterOpenFailsIfItWouldLoseASetting(t *testing.T) {
 		}
 	})
 }
+
+func steadyBackoff(d time.Duration) Config {
+	return Config{Backoff: func(int, error) time.Duration { return d }}
+}
+
+func TestALaterOpenMayRepeatABackoffButNotChangeIt(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		_, err := Open[load](nodes[0], "q", steadyBackoff(time.Second))
+		require.NoError(t, err)
+		_, err = Open[load](nodes[0], "q", steadyBackoff(time.Second))
+		require.NoError(t, err)
+		_, err = Open[load](nodes[0], "q", Config{Backoff: retryAtOnce})
+		require.ErrorContains(t, err, "Backoff differs")
+	})
+}

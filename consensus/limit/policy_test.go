@@ -127,3 +127,34 @@ func TestALimitThatNobodyHasSetFollowsTheProgramAfterAnUpgrade(t *testing.T) {
 		require.Equal(t, 10, r.serve(10))
 	})
 }
+
+// The operator's tool sets a limit and later looks at it. The route has a pause of a minute.
+func TestACallThatNamesTheSetLimitDoesNotUndoTheSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := nodetest.Single(t), t.Context()
+		of := func(r float64) limit.Limit { return limit.Limit{Rate: r, Per: time.Minute} }
+		h := limit.Handler(n.Limiter("api", of(100)), func(*http.Request) string { return "ada" }, http.NotFoundHandler())
+		serve := func(k int) (served int) {
+			for range k {
+				w := httptest.NewRecorder()
+				h.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
+				if w.Code == http.StatusNotFound {
+					served++
+				}
+			}
+			return served
+		}
+		serve(1)
+		tool := n.Limiter("api", of(5))
+		require.NoError(t, tool.Set(ctx, of(5)))
+		time.Sleep(2 * time.Minute)
+		_, err := tool.Allow(ctx, "probe", 1)
+		require.NoError(t, err)
+		for range 10 {
+			time.Sleep(30 * time.Second)
+			serve(1)
+		}
+		time.Sleep(time.Minute)
+		require.Equal(t, 5, serve(100))
+	})
+}

@@ -62,8 +62,8 @@ func TestServeReturnsToAStoppingRunOnceItsCallersHaveGivenEverythingBack(t *test
 	session := post(t, l, "OpenSession", `{"ttlMs":3600000}`).get("session")
 	hold := post(t, l, "Lock", `{"session":%q,"name":"l"}`, session).get("hold")
 	stop()
-	for post(t, l, "RenewSession", `{"session":%q}`, session).get("closing") != "true" {
-		time.Sleep(10 * time.Millisecond)
+	for closing := ""; closing != "true"; {
+		closing = post(t, l, "RenewSession", `{"session":%q}`, session).get("closing")
 	}
 	post(t, l, "Put", `{"key":"k","guard":%q}`, hold)
 	require.Empty(t, served, "the function may close the listener once Serve has returned")

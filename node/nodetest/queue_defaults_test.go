@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
 // timeOutAll fails each attempt, at the end of its context if that has a deadline.
@@ -51,6 +52,52 @@ func TestAWorkerTakesOverOnlyTheAttemptsAndTheTimeoutThatItDoesNotSet(t *testing
 			require.Equal(t, time.Second, statsOfQueue(t, q).Settings.Timeout)
 		})
 	}
+}
+
+func TestASubmittersTimeoutStaysWithItsTasksAndAWorkersGoesWithIt(t *testing.T) {
+	t.Parallel()
+	for cause, works := range map[string]bool{workqueue.ErrTimeout.Error(): false, "no timeout": true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := nodetest.New(t, 3)
+			cfg := workqueue.Config{Timeout: time.Second}
+			if works {
+				handle(t, c.Node(1), cfg, workqueue.Workers{N: 2}, timeOutAll)
+				time.Sleep(time.Second)
+			}
+			earlier := submit(t, leaveQueue(t, c.Node(1), "jobs", cfg), 1, workqueue.Delay(time.Minute))
+			require.NoError(t, c.Node(1).Leave(t.Context()))
+
+			q := handle(t, c.Node(2), workqueue.Config{MaxAttempts: 1}, workqueue.Workers{N: 2}, timeOutAll)
+			requireDeath(t, q, 1, "no timeout")
+			r, err := q.Wait(t.Context(), earlier[0])
+			require.NoError(t, err)
+			require.Contains(t, r.Err, cause)
+		})
+	}
+}
+
+func TestDeadTicksDoNotStopASchedule(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q := handle(t, nodetest.Single(t), workqueue.Config{MaxReady: 1, MaxAttempts: 1}, workqueue.Workers{N: 2}, timeOutAll)
+		require.NoError(t, q.Cron(t.Context(), "s", workqueue.Every(time.Second), func(time.Time) string { return "x" }, workqueue.SkipMissed))
+		time.Sleep(10 * time.Second)
+		require.Greater(t, statsOfQueue(t, q).Dead, 5)
+	})
+}
+
+func TestASagaOpensWithItsOwnLeaseAfterAnInspectorHasActed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 2)
+		step := saga.Step[int]{Name: "a", Do: func(context.Context, saga.Call, *int) error { return nil }}
+		old, err := saga.Open(c.Node(0), "s", saga.Config{}, step)
+		require.NoError(t, err)
+		require.NoError(t, old.Start(t.Context(), "r", 1))
+		require.NoError(t, saga.Inspect(c.Node(1)).Abort(t.Context(), "s", "r", "not needed"))
+		_, err = saga.Open(c.Node(1), "s", saga.Config{Lease: 30 * time.Second}, step)
+		require.NoError(t, err)
+	})
 }
 
 func TestFinalizingPutsADeclaredMaxAttemptsInForce(t *testing.T) {
@@ -139,9 +186,14 @@ func TestTheRetryOfASharedSubmitConcernsOnlyItsOwnTasks(t *testing.T) {
 					if !errors.Is(errs[i], consensus.ErrUnknown) {
 						continue
 					}
+					var again workqueue.TaskID
+					calls.Go(func() { again, _ = consensus.Retry[workqueue.TaskID](t.Context(), errs[i]) })
 					id, err := consensus.Retry[workqueue.TaskID](t.Context(), errs[i])
+					calls.Wait()
+					if errors.Is(err, consensus.ErrNoQuorum) { // all callers had left before its command was sent
+						continue
+					}
 					require.NoError(t, err)
-					again, _ := consensus.Retry[workqueue.TaskID](t.Context(), errs[i])
 					require.Equal(t, id, again)
 					retried[i] = id
 				}

@@ -169,3 +169,31 @@ func TestACopyHasNoLifetimeWhileEitherSiteHasThePreviousVersion(t *testing.T) {
 		})
 	}
 }
+
+// During a cut, a reservation is confirmed, another one expires, and a plain key changes.
+func TestAMirrorContinuesAfterACutInWhichAKeyBecamePermanent(t *testing.T) {
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, r := pair(f, exportSource)
+		ctx, source := t.Context(), nyc.Node(0).KV("src/")
+		require.NoError(t, nyc.Node(0).Admin().SetLimit(ctx, node.LimitHistoryChanges, 10))
+		must(source.Put(ctx, "config", []byte("1")))(t)
+		must(source.Put(ctx, "seat/1", []byte("held"), kv.TTL(time.Minute)))(t)
+		rev := must(source.Put(ctx, "seat/2", []byte("held"), kv.TTL(time.Minute)))(t)
+		ended := make(chan error, 1)
+		go func() { ended <- r.Mirror(ctx, "src/", "copy/") }()
+		awaitMirror(t, r, "copy/", rev)
+
+		f.Cut(fra.Cluster, nyc.Cluster)
+		must(source.Put(ctx, "seat/1", []byte("sold")))(t)
+		must(source.Put(ctx, "config", []byte("2")))(t)
+		time.Sleep(2 * time.Minute)
+		putAll(t, nyc.Node(0).KV("other/"), "k", 100, "evicts the history")
+		f.Heal()
+		select {
+		case err := <-ended:
+			t.Fatal(err)
+		case <-time.After(time.Minute):
+		}
+		require.Equal(t, keysOf(t, nyc.Node(0), "src/"), keysOf(t, fra.Node(0), "copy/"))
+	})
+}

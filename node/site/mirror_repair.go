@@ -74,6 +74,10 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := m.checkCopy(ctx, ownChanges{}); err != nil {
+		return nil, err
+	}
+	mayLackExpired := m.expiries != nil && m.damage != intact
 	if err := m.restartChecks(ctx); err != nil {
 		return nil, err
 	}
@@ -107,7 +111,9 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(source)) {
-		if _, copied := d.local[key]; !copied && !m.expiries.has(key) { // else its copy may have expired
+		// The copy of a key may have expired if the key has a lifetime, or had one before its last write.
+		mayHaveExpired := m.expiries.has(key) || (mayLackExpired && source[key].Rev > c.Rev)
+		if _, copied := d.local[key]; !copied && !mayHaveExpired {
 			d.evidence.onlyInSource(source[key])
 		}
 		d.add(edit{key: key, value: source[key].Value})

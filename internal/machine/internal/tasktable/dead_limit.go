@@ -52,6 +52,14 @@ func (t *Table) countedDeadTasks(q *queue) uint64 {
 	return q.shares[letterPool].tasks
 }
 
+// reportedDeadTasks is countedDeadTasks as it will be after the upgrade, so that a queue is reported before that fills it.
+func (t *Table) reportedDeadTasks(q *queue) uint64 {
+	if t.shared.ClusterVersion < version.KeptDeadTasks && t.limit.Dead == expiredTasks {
+		return q.shares[letterPool].tasks
+	}
+	return t.countedDeadTasks(q)
+}
+
 // countedDeadBytes returns what the dead letters take of Bounds.Pending in the queue, and of Bounds.Ledger.
 func (t *Table) countedDeadBytes(q *queue) (ofQueue, ofAll uint64) {
 	if !t.countsDead(t.limit.AllDead) {

@@ -92,7 +92,11 @@ func (b *builder) limiters() {
 		take(i, limit(100))
 	}
 	b.do(b.app, command.OpSetLimit, &command.SetLimit{Name: "aged/limiter", First: limit(100), Limit: limit(20)})
+	policy := command.LimitRefuse
+	if b.version >= version.FollowedLimits {
+		policy = command.LimitFollow
+	}
 	// A refusal converts the bucket, which has taken more than the new limit allows.
-	b.add(b.app, command.OpTake, &command.Take{Name: "aged/limiter", Limit: limit(20), Key: name("bucket", 0), N: 1}).accept = []command.Code{command.Limited}
+	b.add(b.app, command.OpTake, &command.Take{Name: "aged/limiter", Limit: limit(20), Key: name("bucket", 0), N: 1, Policy: policy}).accept = []command.Code{command.Limited}
 	b.do(b.app, command.OpTake, &command.Take{Name: "aged/leased", Limit: limit(100), N: 1, Lease: long, Want: 5})
 }

@@ -274,4 +274,9 @@ func (b *builder) cutRetention() {
 		b.do(b.app, command.OpCancelTask, &command.CancelTask{ID: id})
 	}
 	b.do(b.app, command.OpBounds, &command.Bounds{Finished: defaultFinished})
+
+	// Its submitter leaves a MaxAttempts and a Timeout behind.
+	left := command.QueueSettings{Queue: queue, Attempt: command.Allowance{Attempts: 3, Timeout: long}}
+	b.do(b.app, command.OpQueue, &command.Declaration{QueueSettings: left, Set: command.SetAttempt})
+	b.do(b.app, command.OpQueue, &command.Declaration{QueueSettings: left, Withdraw: true})
 }
