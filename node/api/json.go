@@ -43,7 +43,10 @@ func (jsonCodec) Unmarshal(data []byte, v any) error {
 	if err != nil && strings.Contains(err.Error(), "bytes field") {
 		return fmt.Errorf("%w: encode it as base64", err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return refuseZeros(data, m.ProtoReflect())
 }
 
 // serveLines serves a stream as one JSON object on each line, because Connect's binary framing needs

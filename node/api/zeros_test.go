@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -15,16 +16,19 @@ func TestAZeroIsNotTakenForAMissingLimit(t *testing.T) {
 		for _, call := range [][2]string{
 			{"Put", `{"key":"k","ttlMs":%d}`},
 			{"Put", `{"key":"k","keepTtl":true,"ttlMs":%d}`},
-			{"Txn", `{"writes":[{"key":"k","ttlMs":%d}]}`},
+			{"Txn", `{"writes":[{"key":"a"},{"key":"k","ttl_ms":"%d"}]}`},
 			{"SubmitTask", `{"queue":"q","payload":1,"timeoutMs":%d}`},
 			{"SubmitTask", `{"queue":"q","payload":1,"maxAttempts":%d}`},
 			{"Allow", `{"name":"l","rate":1000,"tokens":%d}`},
 		} {
-			c.fails("invalid", call[0], call[1], 0)
+			r := c.send(t.Context(), call[0], fmt.Sprintf(call[1], 0))
+			require.Equal(t, "invalid_argument", r.get("code"))
+			require.Contains(t, r.get("message"), "is 0: make it at least 1")
 			c.ok(call[0], call[1], 10)
 		}
 
-		c.ok("Put", `{"key":"permanent"}`)
+		c.ok("Put", `{"key":"permanent","ttlMs":null}`)
+		c.ok("SubmitTask", `{"queue":"q","payload":{"timeoutMs":0}}`)
 		require.Equal(t, "0", c.ok("GetTTL", `{"key":"permanent"}`).get("ttlMs"))
 	})
 }

@@ -69,6 +69,8 @@ func readTasks(d *dataset) {
 	}
 	stats := must(q.Stats(d.ctx))
 	stats.Oldest, stats.Nodes = 0, nil // these are not stored
+	// From build level 9 on, the tasks behind an order key count as waiting instead of ready.
+	stats.Ready, stats.Waiting = stats.Ready+stats.Waiting, 0
 	d.unchanged("stats", stats)
 }
 
