@@ -162,6 +162,9 @@ func (d *dataset) clockLag() (lag time.Duration) {
 	return lag
 }
 
+// newestFields are the fields of a queue's statistics and settings that the previous release lacks after a rollback.
+var newestFields = []string{"Blocked", "KeptFor", "MaxAttempts", "Timeout"}
+
 // expectSuperset compares two JSON values. The later one may have more fields, and the end of a
 // task's delay or backoff may be postponed by the given duration.
 func expectSuperset(what string, was, now any, postponed time.Duration) {
@@ -169,6 +172,9 @@ func expectSuperset(what string, was, now any, postponed time.Duration) {
 	case map[string]any:
 		now, _ := now.(map[string]any)
 		for field := range was {
+			if _, has := now[field]; !has && slices.Contains(newestFields, field) {
+				continue
+			}
 			expectSuperset(what+"."+field, was[field], now[field], postponed)
 		}
 	case []any:
