@@ -2,7 +2,7 @@
 
 # conda-forge also supplies Python, with mypy, and Node.js, because Debian's is too old for ESLint.
 need_api_tools() {
-	local packages=(buf=1.66.0 grpcurl=1.9.3 hatchling=1.27.0 mypy=2.3.0 nodejs=22 pip python=3.11 ruff=0.16.9) missing=() tool dir
+	local packages=(buf=1.66.0 grpcurl=1.9.3 hatchling=1.32.4 mypy=2.3.0 nodejs=26 pip python=3.11 ruff=0.16.9) missing=() tool dir
 	dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-api-tools-$(cksum <<<"${packages[*]}" | cut -d' ' -f1)
 	if [ ! -x "$dir/bin/mypy" ] && command -v micromamba >/dev/null; then
 		micromamba create -y -q -p "$dir" --override-channels -c conda-forge "${packages[@]}"

@@ -11,7 +11,7 @@ fail() {
 	exit 1
 }
 
-command -v go >/dev/null || fail "Go 1.26 or newer is not installed"
+command -v go >/dev/null || fail "Go 1.27 or newer is not installed"
 
 # run_steps runs the steps in its arguments, or else all of $steps. A failure does not stop
 # the later steps, so one run reports everything. The last line names the steps that failed.

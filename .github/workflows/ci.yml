@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: golang:1.26-bookworm # the scripts install Debian's packages
+      image: golang:1.27-bookworm # the scripts install Debian's packages
       options: --init --privileged # some tests create network namespaces
     steps:
       - uses: actions/checkout@v5
@@ -53,7 +53,7 @@ jobs:
       matrix:
         offset: [1, 2]
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5

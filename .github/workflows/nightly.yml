@@ -31,7 +31,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: golang:1.26-bookworm # the scripts install Debian's packages
+      image: golang:1.27-bookworm # the scripts install Debian's packages
       options: --init --privileged # some tests create network namespaces
     steps:
       - uses: actions/checkout@v5
@@ -75,6 +75,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - run: go test -tags whitebox -short -timeout 30m ./...
       - run: go -C internal/test/external test -short -timeout 30m ./databases/sqlite ./matrix ./costtest ./fleettest ./modeltest ./soak/...

@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false # published files must not depend on what other runs have stored
       - uses: mamba-org/setup-micromamba@v3 # installs the tools that pack the clients

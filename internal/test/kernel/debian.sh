@@ -4,7 +4,7 @@
 use_suite() {
 	local mirror
 	mirror=$(apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' | awk '$1 == "bookworm" && $2 ~ /\/debian\/$/ && !seen++ { print $2 }')
-	[ -n "$mirror" ] || fail "apt's sources name no mirror of Debian 12; run this on Debian 12, such as in the image golang:1.26-bookworm"
+	[ -n "$mirror" ] || fail "apt's sources name no mirror of Debian 12; run this on Debian 12, such as in the image golang:1.27-bookworm"
 
 	mkdir -p apt/lists/partial
 	echo "deb $mirror $1 main" >apt/sources
