@@ -208,7 +208,7 @@ var tlsFields = map[string]tlsFieldTest{
 	"Rand": func(t *testing.T, r *tlsRig, c *tls.Config) {
 		var used atomic.Bool
 		harmless(func(c *tls.Config) {
-			c.Rand = readerFunc(func(p []byte) (int, error) { used.Store(true); return rand.Read(p) })
+			c.Rand = readerFunc(func(p []byte) (int, error) { used.Store(true); return rand.Read(p) }) //nolint:staticcheck // programs still set it
 		})(t, r, c)
 		require.True(t, used.Load())
 	},

@@ -14,10 +14,10 @@ func TestTheTextFormIsStable(t *testing.T) {
 	require.Equal(t, "\xc9\x00\x00\x00\x0bJJSON\ufeff[ 1]", string(KeepJSON([]byte("[ 1]"), 17)))
 	require.Equal(t, "\xc9\x00\x00\x00\x08JJSON[ 1]", string(KeepWrappedJSON([]byte("[ 1]"), 14)))
 
-	spaced := "[" + strings.Repeat(" ", 100) + "1]"
-	stored := KeepJSON([]byte(spaced), 40)
-	require.Len(t, stored, 40)
-	require.Equal(t, "\xc9\x00\x00\x00\x22JJSOZ", string(stored[:textHead]))
+	spaced := "[" + strings.Repeat(" ", 1000) + "1]"
+	stored := KeepJSON([]byte(spaced), 60)
+	require.Len(t, stored, 60)
+	require.Equal(t, "\xc9\x00\x00\x00\x36JJSOZ", string(stored[:textHead]))
 	doc, ok := JSONText(stored)
 	require.True(t, ok)
 	require.Equal(t, spaced, string(doc))
