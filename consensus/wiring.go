@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/clatter-go/clatter/consensus/engine"
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/client"
-	"github.com/clatter-go/clatter/consensus/internal/engine"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	internal "github.com/clatter-go/clatter/internal/outcome"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/hold"
-	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/internal/turn"
-	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lease/turn"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/internal/suspend"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )

@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 
-	"github.com/clatter-go/clatter/consensus/internal/turn"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lease/turn"
 )
 
 // turnOwner is embedded in Keeper under this name, so that the field is not exported.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 )
 
 func TestOnlyARefusalToSyncADirectoryIsAWarning(t *testing.T) {

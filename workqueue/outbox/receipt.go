@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 )
 
 // A receipt is the key that names the last batch of a table. It makes the hand-over exactly once:

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 )
 
 // interruptWait is how long a handler whose context has ended can still use its connection, for example

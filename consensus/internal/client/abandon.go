@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/callctx"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 )
 
 // A call that is abandoned in a gate leaves nothing behind. One that the link has keeps its room until

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/callctx"
+	"github.com/clatter-go/clatter/internal/seam/callctx"
 )
 
 // maxTargets limits the queues that are remembered for one attempt, and for one [backpressure]. A loop rarely has
