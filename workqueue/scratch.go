@@ -9,7 +9,7 @@ import (
 // does not decide its Config for the node. The caller closes it.
 func (f *internals) Scratch() *Engine {
 	env := engineIn(f).env
-	return NewEngine(EngineConfig{Ledger: env.Ledger, Peers: unreachable{env.Peers}, Logger: slog.New(slog.DiscardHandler)})
+	return NewEngine(env.Node, EngineConfig{Ledger: env.Ledger, Peers: unreachable{env.Peers}, Logger: slog.New(slog.DiscardHandler)})
 }
 
 // unreachable keeps a second engine of a node from taking over the calls and the gossip of the first.

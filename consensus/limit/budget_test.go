@@ -75,7 +75,7 @@ type shop struct {
 	pace    float64 // of its clock
 	session command.SessionID
 	seq     uint64
-	lease   lease
+	lease   tokenLease
 	asks    uint64 // the request that it waits for; 0 none
 	frozen  time.Duration
 }
@@ -106,7 +106,7 @@ func (w *world) upTo(d time.Duration) time.Duration {
 	return time.Duration(w.rnd.Int64N(int64(d) + 1))
 }
 
-func (w *world) born(s *shop) { s.session, s.seq, s.lease, s.asks = w.open(), 0, lease{}, 0 }
+func (w *world) born(s *shop) { s.session, s.seq, s.lease, s.asks = w.open(), 0, tokenLease{}, 0 }
 
 func (w *world) open() command.SessionID {
 	w.sessions++

@@ -4,9 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -18,7 +16,7 @@ import (
 const askEvery = 20 * time.Second
 
 func (l *Limiter) clusterCannotFollow(ctx context.Context) bool {
-	v := wiring.AwaitVersion(ctx, l.keeper.Cluster)
+	v := l.keeper.AwaitVersion(ctx)
 	return v != 0 && v < version.FollowedLimits
 }
 
@@ -32,7 +30,7 @@ func (l *Limiter) tryAdoption(ctx context.Context, key string, res command.Resul
 
 	// A stale read is answered by this node's own replica, which is of this release.
 	const recent = time.Second
-	origin, err := l.keeper.QueryStale(ctx, &command.Query{Kind: command.QueryBuckets, Name: l.name, After: "\xff", Limit: 1}, consensus.Staleness{MaxAge: recent})
+	origin, err := l.keeper.QueryStale(ctx, &command.Query{Kind: command.QueryBuckets, Name: l.name, After: "\xff", Limit: 1}, command.Staleness{MaxAge: recent})
 	var list command.BucketList
 	if err != nil || origin.N != command.LimitOfProgram || command.Decode(origin.Body, &list) != nil || list.Limiter.Limit != stored {
 		return
@@ -55,7 +53,7 @@ func storedIn(res command.Result) (stored command.Limit, inUse bool) {
 	return has.Stored, has.Refill != 0
 }
 
-func (s *Leases) dueToAsk(m mismatch, now time.Time) bool {
+func (s *leaseTable) dueToAsk(m mismatch, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last, ok := s.tried[m]; ok && now.Sub(last) < askEvery {

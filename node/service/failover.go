@@ -11,7 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 )
 
 // Unavailable returns a catalogue whose calls fail with cause. A [Config].Failover yields one for
@@ -51,7 +51,7 @@ func (c *Catalog) failover(ctx context.Context, name string, missed *skipped) it
 
 // failsOver reports whether the catalogue's host lets a service use [Config].Failover.
 func (c *Catalog) failsOver(name string) bool {
-	filter, ok := c.host.(optional.FailoverFilter)
+	filter, ok := c.host.(wiring.FailoverFilter)
 	return !ok || filter.FailsOver(name)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -60,7 +61,7 @@ func (m *mirror) announce(ctx context.Context, edits []edit) error {
 type copyHistory struct {
 	local *kv.KV
 	to    string
-	old   consensus.Staleness
+	old   command.Staleness
 	until kv.Rev // unless it is 0, later changes are left out
 }
 
@@ -70,7 +71,7 @@ func (h copyHistory) examine(ctx context.Context, from kv.Rev, own ownChanges) (
 	var other digest // of the present transaction, unless its revisions are the mirror's
 	for more := true; more && found != written; {
 		q := &command.Query{Kind: command.QueryHistory, Topic: command.TopicKeys, Name: h.to, Rev: command.Rev(from)}
-		res, err := kv.KeeperOf(h.local).QueryStale(ctx, q, h.old)
+		res, err := primitive.Keys.Keeper(h.local).QueryStale(ctx, q, h.old)
 		if err == nil && res.Code == command.Compacted {
 			return max(found, unchecked), from, nil
 		}
@@ -138,7 +139,7 @@ func (m *mirror) noteDamage(found damage, upTo kv.Rev, err error) error {
 
 // restartChecks forgets all damage. The caller must then read the whole copy.
 func (m *mirror) restartChecks(ctx context.Context) error {
-	res, err := kv.KeeperOf(m.local).Query(ctx, &command.Query{Kind: command.QueryKey, Name: m.to})
+	res, err := primitive.Keys.Keeper(m.local).Query(ctx, &command.Query{Kind: command.QueryKey, Name: m.to})
 	if err != nil {
 		return fmt.Errorf("check the copy: %w", err)
 	}
@@ -180,7 +181,7 @@ func (m *mirror) repairDamage(ctx context.Context) error {
 // checkedCursor reads the cursor of the copy, which counts as not synced if the copy has been damaged since.
 // A node that may read only the cursor relies on the mirror to notice that.
 func (h copyHistory) checkedCursor(ctx context.Context) (cursor, error) {
-	res, err := kv.KeeperOf(h.local).QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: MirrorPrefix + h.to}, h.old)
+	res, err := primitive.Keys.Keeper(h.local).QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: MirrorPrefix + h.to}, h.old)
 	if err == nil && res.Code == command.NotFound {
 		err = kv.ErrNotFound
 	}

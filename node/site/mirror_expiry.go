@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lease"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -66,7 +67,7 @@ type expiryReport struct {
 }
 
 // readExpiries returns at least the keys that were touched since a cluster time, or all expiring keys if that is 0.
-func readExpiries(ctx context.Context, cluster *session.Keeper, prefix string, since uint64) (r expiryReport, _ error) {
+func readExpiries(ctx context.Context, cluster *lease.Keeper, prefix string, since uint64) (r expiryReport, _ error) {
 	q := command.Query{Kind: command.QueryExpiries, Name: prefix, N: since}
 	for {
 		res, err := cluster.Query(ctx, &q)
@@ -129,7 +130,7 @@ func (m *mirror) loadExpiries(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	copied, err := readExpiries(ctx, kv.KeeperOf(m.local), m.to, 0)
+	copied, err := readExpiries(ctx, primitive.Keys.Keeper(m.local), m.to, 0)
 	if err != nil {
 		return err
 	}

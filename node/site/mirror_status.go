@@ -140,7 +140,7 @@ func (s *Sites) Mirrors(ctx context.Context, opts ...kv.ReadOption) (all []Mirro
 		if err == nil && c.Synced {
 			history := copyHistory{local: local, to: c.To}
 			if len(opts) > 0 { // they allow an old state, and the cursor is recent enough for them
-				history.old = consensus.Staleness{MaxAge: consensus.AnyAge, AtLeast: command.Rev(c.stored)}
+				history.old = command.Staleness{MaxAge: consensus.AnyAge, AtLeast: command.Rev(c.stored)}
 			}
 			c, err = history.checkedCursor(ctx)
 		}

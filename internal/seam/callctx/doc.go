@@ -6,7 +6,6 @@
 //     free itself. Sessions copy it into each command.
 //   - The moment from which the task delays and deadlines of a command count. The client tells the
 //     cluster how long ago that was, so that a wait for a session or a quorum does not move them.
-//   - Who gives a command its sequence number when the client sends it.
 //   - That the consumer of a watch never changes the bytes of its events. A local replica then shares
 //     them between watches instead of copying them for each.
 //   - The timeout of a remote worker's attempt, which only the queue reads.

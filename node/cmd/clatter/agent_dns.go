@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/seam/optional"
+	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"
@@ -39,7 +39,7 @@ type failoverHost struct {
 	services []string
 }
 
-var _ optional.FailoverFilter = failoverHost{}
+var _ wiring.FailoverFilter = failoverHost{}
 
 func (h failoverHost) FailsOver(name string) bool {
 	return slices.Contains(h.services, site.All) || slices.Contains(h.services, name)

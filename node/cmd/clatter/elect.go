@@ -30,15 +30,15 @@ program gets the election's name in $CLATTER_ELECTION and its epoch in $CLATTER_
 		Example:           `  clatter elect scheduler --value "$HOSTNAME:8080" --restart -- ./scheduler`,
 		ValidArgsFunction: a.completeFirst(electionNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r.acquire = func(ctx context.Context, n *node.Node, s *session.Session) (lease, error) {
+			r.acquire = func(ctx context.Context, n *node.Node, s *session.Session) (heldLease, error) {
 				announced := []byte(cmp.Or(value, ownerLabel(args[1])))
 				l, err := n.Election(args[0]).Campaign(ctx, announced, election.WithSession(s), election.WithPreference(preference))
 				if err != nil {
-					return lease{}, err
+					return heldLease{}, err
 				}
 
 				env := []string{"CLATTER_ELECTION=" + args[0], fmt.Sprint("CLATTER_TOKEN=", l.Epoch())}
-				return lease{env: env, ctx: l.Context(), release: l.Resign}, nil
+				return heldLease{env: env, ctx: l.Context(), release: l.Resign}, nil
 			}
 			return r.run(cmd, "election", args)
 		},

@@ -37,7 +37,7 @@ the lock's name in $CLATTER_LOCK and its fencing token in $CLATTER_TOKEN.
 				return usageErrorf("--permits %d: use 1 to %d", permits, lock.MaxPermits)
 			}
 
-			r.acquire = func(ctx context.Context, n *node.Node, s *session.Session) (l lease, err error) {
+			r.acquire = func(ctx context.Context, n *node.Node, s *session.Session) (l heldLease, err error) {
 				opts := []lock.Option{lock.WithSession(s), lock.WithOwner(cmp.Or(label, ownerLabel(args[1])))}
 				if noWait {
 					opts = append(opts, lock.NoWait())
@@ -59,7 +59,7 @@ the lock's name in $CLATTER_LOCK and its fencing token in $CLATTER_TOKEN.
 					return l, err
 				}
 
-				l = lease{ctx: h.Context(), asked: h.RevokeRequested(), release: h.Unlock}
+				l = heldLease{ctx: h.Context(), asked: h.RevokeRequested(), release: h.Unlock}
 				for name, token := range h.Tokens() { // there is one; a permit is named NAME#NUMBER
 					l.env = []string{"CLATTER_LOCK=" + name, fmt.Sprint("CLATTER_TOKEN=", token)}
 				}

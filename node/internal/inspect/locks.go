@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // revokesAtOnce is how many holds are revoked at a time, so that they share commits.
@@ -35,7 +35,7 @@ func (in *Inspector) RevokeHolds(ctx context.Context, r command.Revoke, tokens [
 
 		for i, res := range results {
 			if errs[i] == nil && res.Code != command.NotFound {
-				errs[i] = session.Refused("refused", res)
+				errs[i] = outcome.Refused("refused", res)
 				n += int(res.N)
 			}
 		}

@@ -16,12 +16,12 @@ import (
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
-// lease keeps one claim session for all durable queues of this node that have the
+// claimLease keeps one claim session for all durable queues of this node that have the
 // same Config.Lease, and opens the next one when it is lost.
 //
 // One session a node and not one a task: a keepalive renews all of its claims at once, and
 // the death of the node returns all of them together.
-type lease struct {
+type claimLease struct {
 	engine *Engine
 	ttl    time.Duration
 	queues []*Queue // under Engine.mu
@@ -37,17 +37,17 @@ type lease struct {
 }
 
 // lease returns the lease of that length. Engine.mu is held.
-func (e *Engine) lease(ttl time.Duration) *lease {
+func (e *Engine) lease(ttl time.Duration) *claimLease {
 	l, ok := e.leases[ttl]
 	if !ok {
-		l = &lease{engine: e, ttl: ttl}
+		l = &claimLease{engine: e, ttl: ttl}
 		e.leases[ttl] = l
 	}
 	return l
 }
 
 // join sees to it that the queue has a hand, or will have one with the next session.
-func (l *lease) join(d *Queue) {
+func (l *claimLease) join(d *Queue) {
 	l.mu.Lock()
 	// No session yet: bind will make the hand as soon as there is one.
 	if l.current == nil || l.hands[d.Name] != nil || d.unloaded.Load() {
@@ -65,7 +65,7 @@ func (l *lease) join(d *Queue) {
 }
 
 // keep opens one session after the other until the engine ends or drains.
-func (l *lease) keep() {
+func (l *claimLease) keep() {
 	e, said := l.engine, time.Time{}
 	for pause := 50 * time.Millisecond; ; {
 		// A bounded try, so that the log says now and then what is in the way.
@@ -104,7 +104,7 @@ func (l *lease) keep() {
 
 // bind gives every queue a hand under the new session. False: the lease was closed,
 // and the session, which claims nothing, is left to expire.
-func (l *lease) bind(c executor.Claimer) bool {
+func (l *claimLease) bind(c executor.Claimer) bool {
 	// The listener comes first: as soon as current is set, join may ask for tasks. No task is
 	// assigned to the session before that, and join adds a hand before it asks.
 	c.Events(l.notice)
@@ -128,7 +128,7 @@ func (l *lease) bind(c executor.Claimer) bool {
 }
 
 // unbind drops the hands of a session that has ended. True: there is to be no other one.
-func (l *lease) unbind() bool {
+func (l *claimLease) unbind() bool {
 	l.mu.Lock()
 	// Taken away first, so that late notices find nothing.
 	hands := l.hands
@@ -142,7 +142,7 @@ func (l *lease) unbind() bool {
 }
 
 // notice takes what the ledger tells a session. It does not block.
-func (l *lease) notice(ev command.Event) {
+func (l *claimLease) notice(ev command.Event) {
 	l.engine.settingsChanged(ev)
 	l.mu.Lock()
 	h := l.hands[ev.Name]
@@ -176,7 +176,7 @@ func (l *lease) notice(ev command.Event) {
 // close ends the session for good once all ends are reported. If ctx ends before,
 // it is left to expire: closing it would hand back what is still running. The same goes for a
 // session with the claim of a handler that has not returned, which claimed says.
-func (l *lease) close(ctx context.Context, claimed bool) error {
+func (l *claimLease) close(ctx context.Context, claimed bool) error {
 	l.mu.Lock()
 	l.closing = true
 	c := l.current

@@ -19,7 +19,7 @@ func (s slowListener) Events(func(command.Event)) { s.meanwhile() }
 
 func TestNoQueueAsksForTasksBeforeItsSessionHasAListener(t *testing.T) {
 	e := testEngine(t)
-	l := &lease{engine: e, running: true}
+	l := &claimLease{engine: e, running: true}
 	d := &Queue{Executor: executor.New(e.Env, "jobs", executor.Options{}), engine: e, lease: l}
 	l.queues = append(l.queues, d)
 	l.bind(slowListener{quietSession{ctx: t.Context()}, func() {
