@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue/cron"
@@ -229,7 +230,7 @@ func TestExpireAfterCountsFromWhenATaskIsDue(t *testing.T) {
 
 // statsCounter counts the queries that list all schedules of a queue.
 type statsCounter struct {
-	Ledger
+	queuehost.Ledger
 	queries *atomic.Int32
 }
 
@@ -259,7 +260,7 @@ func TestATickDoesNotReadTheOtherSchedules(t *testing.T) {
 
 // peakLedger records the largest number of commands in flight.
 type peakLedger struct {
-	Ledger
+	queuehost.Ledger
 	mu        sync.Mutex
 	now, peak int
 }

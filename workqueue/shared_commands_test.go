@@ -15,12 +15,13 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
 // sharing is a node whose ledger records its batches of submits.
 type sharing struct {
-	Ledger
+	queuehost.Ledger
 	t    *testing.T
 	node *node
 

@@ -1,7 +1,6 @@
 package workqueue
 
 import (
-	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -43,26 +42,6 @@ type (
 	CatchUp = queuetype.CatchUp
 	// InvalidError reports an invalid argument; nothing was sent. See [queuetype.InvalidError].
 	InvalidError = queuetype.InvalidError
-)
-
-// These types connect an [Engine] to its node. Applications do not use them.
-type (
-	// Ledger is the replicated task table, as durable queues use it.
-	//
-	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
-	Ledger = executor.Ledger
-	// Claimer is a session under which a node claims tasks.
-	//
-	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
-	Claimer = executor.Claimer
-	// Peers is membership and transport, as work stealing uses them.
-	//
-	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
-	Peers = executor.Peers
-	// Peer is a member of the cluster: its Name, Boot and Zone, and whether it is Alive.
-	//
-	// Deprecated: This is internal wiring. Pass a node.Node to [Open].
-	Peer = executor.Peer
 )
 
 // The reasons why a task is not running. [queuetype.WaitReason] describes each.

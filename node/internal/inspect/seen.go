@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -97,7 +98,7 @@ func (in *Inspector) RedriveSeen(seen Seen) Change {
 // seenLedger narrows each part of a redrive to a run of matches that were all seen. The redrive cannot name them
 // instead, because IDs would also revive tasks past their deadline, and no query shows a deadline.
 type seenLedger struct {
-	workqueue.Ledger
+	queuehost.Ledger
 	in   *Inspector
 	seen Seen
 

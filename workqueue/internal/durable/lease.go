@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
-	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -31,9 +31,9 @@ type claimLease struct {
 	mu      sync.Mutex // guards what follows
 	running bool
 	closing bool
-	current executor.Claimer // nil between sessions
-	hands   map[string]*hand // of the current session, by queue
-	ends    *combiner[*hand] // of the current session
+	current queuehost.Claimer // nil between sessions
+	hands   map[string]*hand  // of the current session, by queue
+	ends    *combiner[*hand]  // of the current session
 }
 
 // lease returns the lease of that length. Engine.mu is held.
@@ -104,7 +104,7 @@ func (l *claimLease) keep() {
 
 // bind gives every queue a hand under the new session. False: the lease was closed,
 // and the session, which claims nothing, is left to expire.
-func (l *claimLease) bind(c executor.Claimer) bool {
+func (l *claimLease) bind(c queuehost.Claimer) bool {
 	// The listener comes first: as soon as current is set, join may ask for tasks. No task is
 	// assigned to the session before that, and join adds a hand before it asks.
 	c.Events(l.notice)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -182,7 +183,7 @@ func (h *hand) relicense() {
 
 // unlicense tells the ledger that nothing is lent any more, before a node that leaves closes its session. Else a
 // task that it was given in that moment would wait until the last Lend has run out, and count as lost.
-func unlicense(ctx context.Context, c executor.Claimer, hands []*hand) {
+func unlicense(ctx context.Context, c queuehost.Claimer, hands []*hand) {
 	licensed := false
 	for _, h := range hands {
 		h.mu.Lock()
@@ -284,7 +285,7 @@ func (d *Queue) Thieves() (all []queuetype.NodeLoad) {
 }
 
 // ReviewPeers only forgets counts. Gossip decides nothing about a loan: that ends by its lease.
-func (d *Queue) ReviewPeers(peers map[string]executor.Peer, _ time.Time) time.Duration {
+func (d *Queue) ReviewPeers(peers map[string]queuehost.Peer, _ time.Time) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.taken, func(node string, _ int) bool { _, known := peers[node]; return !known })

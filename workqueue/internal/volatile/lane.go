@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -283,7 +284,7 @@ func (v *Queue) settle(from string, m *peermsg.Report) {
 
 // judge ends the lane of a thief that membership declares dead, or sees with a new boot. It
 // returns how long until the lane is to be judged again.
-func (v *Queue) judge(l *lane, p executor.Peer, known bool, now time.Time) time.Duration {
+func (v *Queue) judge(l *lane, p queuehost.Peer, known bool, now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.over { // the thief may have another one by now
@@ -352,7 +353,7 @@ func (v *Queue) sendRecalls(l *lane) {
 }
 
 // ReviewPeers takes back the tasks of thieves that are gone, and returns how long until it is due again.
-func (v *Queue) ReviewPeers(peers map[string]executor.Peer, now time.Time) time.Duration {
+func (v *Queue) ReviewPeers(peers map[string]queuehost.Peer, now time.Time) time.Duration {
 	v.forget()
 	wait := steal.ReviewInterval
 	v.mu.Lock()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -150,7 +151,7 @@ func TestAnAskThatMeetsItsJudgeLosesNoTask(t *testing.T) {
 		l := v.lane("thief") // as give does, before it has the lane's lock
 		l.mu.Lock()
 		judged, given := make(chan struct{}), make(chan *peermsg.StealResponse)
-		go func() { v.judge(l, executor.Peer{}, false, time.Now()); close(judged) }()
+		go func() { v.judge(l, queuehost.Peer{}, false, time.Now()); close(judged) }()
 		yieldFor(20_000)
 		go func() { given <- ask(1, 0, 8) }()
 		yieldFor(20_000)

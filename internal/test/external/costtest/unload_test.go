@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -27,7 +28,7 @@ func TestUnloadingKeepsHandlesTasksAndConfigs(t *testing.T) {
 		c.ok(err)
 		settle(3 * time.Minute)
 
-		require.ElementsMatch(t, []string{"held volatile", "finished", "unfinished"}, c.node.Queues().VolatileQueues())
+		require.ElementsMatch(t, []string{"held volatile", "finished", "unfinished"}, hidden.Of(c.node.Queues()).VolatileQueues())
 		c.runTask(held)
 		c.runTask(heldVolatile)
 		c.durableQueue("dropped")
@@ -62,7 +63,7 @@ func TestUnloadingOnEitherSideDoesNotStopStealing(t *testing.T) {
 		steal("from a", a, b)
 		steal("from b", b, a)
 		settle(3 * time.Minute)
-		require.Empty(t, b.node.Queues().VolatileQueues())
+		require.Empty(t, hidden.Of(b.node.Queues()).VolatileQueues())
 		steal("from a", a, b)
 		steal("from b", b, a)
 	})

@@ -1,4 +1,5 @@
-package executor
+// Package queuehost is what a node gives to a queue engine: the replicated task table, and the other members.
+package queuehost
 
 import (
 	"context"
