@@ -20,7 +20,6 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/seam"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
@@ -417,13 +416,13 @@ func (r *clientRig) crowd() (all []*transport.Transport) {
 			Conn: conn, Advertise: addr, Name: fmt.Sprint("c", i), Boot: 1,
 			Cluster: r.cfg.Cluster, Secrets: [][]byte{[]byte(r.cfg.Secret)}, Logger: quiet(),
 		}
-		hidden.Of(&cfg).Client = true
+		cfg.Client = true
 		client, err := transport.New(cfg)
 		require.NoError(r.t, err)
 		r.t.Cleanup(func() { require.NoError(r.t, client.Close()) })
 		stream, err := client.DialGossip(r.t.Context(), netip.MustParseAddrPort(firstMember), "")
 		if err != nil {
-			require.Error(r.t, hidden.Of(client).ClientLimit(), "%v", err)
+			require.Error(r.t, client.ClientLimit(), "%v", err)
 			return all
 		}
 		require.NoError(r.t, stream.Close())

@@ -8,7 +8,6 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -17,7 +16,7 @@ func memClient(t *testing.T, network *memnet.Net, name string, boot uint64, at s
 	conn, err := network.Listen(at)
 	require.NoError(t, err)
 	cfg := config(conn, name, boot)
-	hidden.Of(&cfg).Client = true
+	cfg.Client = true
 	client := start(t, cfg, &pages{})
 	client.Use(book)
 	return client
@@ -35,7 +34,7 @@ func TestAClientBeyondTheLimitIsToldUntilThereIsRoom(t *testing.T) {
 		require.NoError(t, err)
 		_, err = ask(t.Context(), second, "b", "x")
 		require.ErrorIs(t, err, ErrOverloaded)
-		require.ErrorContains(t, hidden.Of(second).ClientLimit(), "the node b has reached its limit")
+		require.ErrorContains(t, second.ClientLimit(), "the node b has reached its limit")
 		synctest.Wait()
 
 		b.mu.Lock()
@@ -51,7 +50,7 @@ func TestAClientBeyondTheLimitIsToldUntilThereIsRoom(t *testing.T) {
 
 		require.NoError(t, first.Close())
 		time.Sleep(refusalLasts)
-		require.NoError(t, hidden.Of(second).ClientLimit())
+		require.NoError(t, second.ClientLimit())
 		_, err = ask(t.Context(), second, "b", "x")
 		require.NoError(t, err)
 	})

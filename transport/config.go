@@ -82,7 +82,9 @@ type Config struct {
 	// Logger receives what no caller is told; default slog.Default().
 	Logger *slog.Logger
 
-	hiddenRole
+	// Client makes a node that only dials. Its peers count its connections and streams apart from those
+	// of other nodes.
+	Client bool
 }
 
 // Peer is another node as its certificate and its Hello name it.

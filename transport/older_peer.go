@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -80,13 +79,13 @@ func (t *Transport) checkNotOlder(l *link) error {
 	_, own := t.Versions()
 	level, oldest := int(l.versions.newest), version.OldestFor(own)
 	if level >= oldest {
-		hidden.Of(&t.hiddenRefusal).forgetOlderPeer(l.peer)
+		t.lastRefusal.forgetOlderPeer(l.peer)
 		return nil
 	}
 
 	older := &olderPeerError{peer: l.peer, level: level, oldest: oldest, met: time.Now()}
 	if !l.client {
-		hidden.Of(&t.hiddenRefusal).noteOlderPeer(older)
+		t.lastRefusal.noteOlderPeer(older)
 	}
 	if t.firstWarning(older.Error()) {
 		t.log.Error("a node of an older release is refused", "err", older)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -62,15 +61,15 @@ func TestOnlyAMemberOfASkippedReleaseCountsAsAnOlderCluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			_, a, b, _ := memPair(t)
 			a.Handle(ClassCommand, echo)
-			hidden.Of(&b.cfg).Client = client
+			b.cfg.Client = client
 			b.SetVersions(version.First, version.Oldest-1)
 			_, err := ask(within(t, time.Second), b, "a", "hello")
 			require.ErrorIs(t, err, errVersion)
 			require.NoError(t, b.TooOld(), "its own cluster may go on")
-			require.Equal(t, !client, hidden.Of(a).OlderPeer() != nil)
+			require.Equal(t, !client, a.OlderPeer() != nil)
 
 			time.Sleep(olderPeerLife + time.Second)
-			require.NoError(t, hidden.Of(a).OlderPeer())
+			require.NoError(t, a.OlderPeer())
 		})
 	}
 }

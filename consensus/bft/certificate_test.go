@@ -12,12 +12,13 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
-type guard struct{ of consensus.Guard }
+type guard struct{ of lease.Guard }
 
-func (g guard) Guard() consensus.Guard { return g.of }
+func (g guard) Guard() consensus.Guard { return g.of.Public() }
 
 func TestOnlyACurrentHoldOfOnesOwnIsCertified(t *testing.T) {
 	testsize.Medium(t)
@@ -41,13 +42,14 @@ func TestOnlyACurrentHoldOfOnesOwnIsCertified(t *testing.T) {
 			_, err = bob.Certify(r.ctx, other)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
-		stolen := guard{h.Guard()}
-		stolen.of.Session, err = bob.Session(r.ctx, testTTL)
+		stolen := guard{lease.GuardOf(h.Guard())}
+		bobs, err := bob.Session(r.ctx, testTTL)
 		require.NoError(t, err)
+		stolen.of.Session = (*lease.Session)(bobs)
 		_, err = bob.Certify(r.ctx, stolen)
 		require.ErrorIs(t, err, bft.ErrDenied)
 
-		inflated, old := guard{h.Guard()}, guard{h.Guard()}
+		inflated, old := guard{lease.GuardOf(h.Guard())}, guard{lease.GuardOf(h.Guard())}
 		inflated.of.Token += 1000
 		_, err = alice.Certify(r.ctx, inflated)
 		require.ErrorIs(t, err, lock.ErrLost)

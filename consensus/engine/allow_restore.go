@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -49,16 +49,16 @@ func (s localState) AllowRestore(ctx context.Context) error {
 		remote, _ := errors.AsType[*transport.RemoteError](err)
 		switch {
 		case answer == restoreNeedless:
-			return fmt.Errorf("%w: the cluster already has a state, so it does not wait for a restore", outcome.ErrInvalid)
+			return fmt.Errorf("%w: the cluster already has a state, so it does not wait for a restore", consensus.ErrInvalid)
 		case answer == restoreAccepted:
 			return nil
 		case access.Remote(err) != nil:
 			return access.Remote(err)
 		case remote != nil && remote.Code == transport.NotFound:
 			return fmt.Errorf("%w: a node runs the previous release: start all nodes with this one, "+
-				"or with that one and without Backups.RestoreManually", outcome.ErrInvalid)
+				"or with that one and without Backups.RestoreManually", consensus.ErrInvalid)
 		case !wait.Sleep(ctx, time.Second):
-			return errors.Join(fmt.Errorf("%w, so the restore has not begun", outcome.ErrNoQuorum), err)
+			return errors.Join(fmt.Errorf("%w, so the restore has not begun", consensus.ErrNoQuorum), err)
 		}
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/forming"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -40,7 +40,7 @@ func (s localState) ConfirmLoss(ctx context.Context) error {
 	wait.Await(ctx, 5*protocol.RequestTimeout, e.founder.Done(), nil) // a node that has just started
 	refusal, err := e.sendConfirmation(ctx)
 	if len(refusal) > 0 {
-		return &outcome.SeatError{Order: "reset", Node: "the voters", Reason: display.Text(string(refusal))}
+		return &consensus.SeatError{Order: "reset", Node: "the voters", Reason: display.Text(string(refusal))}
 	}
 	return err
 }
@@ -60,7 +60,7 @@ func (e *Engine) sendConfirmation(ctx context.Context) (refusal []byte, err erro
 			return nil, denied
 		}
 	}
-	return nil, errors.Join(fmt.Errorf("%w, and no node that can vote has taken the request", outcome.ErrNoQuorum), err)
+	return nil, errors.Join(fmt.Errorf("%w, and no node that can vote has taken the request", consensus.ErrNoQuorum), err)
 }
 
 func (e *Engine) answerConfirmLoss(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {

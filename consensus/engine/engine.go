@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/internal/config"
@@ -79,7 +80,7 @@ type Engine struct {
 // registered on the Transport once, so that one Transport serves one Engine.
 //
 // A directory that was used before is checked in full: a damaged log or snapshot is
-// a *[outcome.DamagedError] here, with its file and offset, and is never served from.
+// a *[consensus.DamagedError] here, with its file and offset, and is never served from.
 func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	votersSetting := cfg.Voters
 	if err := config.Check(&cfg); err != nil {
@@ -254,7 +255,7 @@ func (e *Engine) enterAs(invited uint64) error {
 		return e.err
 	// Closed while the log was read, and Close has not seen this replica.
 	case e.ctx.Err() != nil:
-		return errors.Join(outcome.ErrClosed, v.Discard())
+		return errors.Join(consensus.ErrClosed, v.Discard())
 	}
 	e.voter = v
 	v.Start()
@@ -357,11 +358,11 @@ func (e *Engine) Ready(ctx context.Context) error {
 func (e *Engine) current(ctx context.Context) error {
 	for v := e.replica(); v != nil; v = e.replica() {
 		if e.ctx.Err() != nil {
-			return fmt.Errorf("ready: %w", outcome.ErrClosed)
+			return fmt.Errorf("ready: %w", consensus.ErrClosed)
 		}
 		err := v.Barrier(ctx)
 		// A replica that is out of touch for a moment says that it has stopped, too.
-		if !errors.Is(err, protocol.ErrStopped) && !errors.Is(err, outcome.ErrOverloaded) {
+		if !errors.Is(err, protocol.ErrStopped) && !errors.Is(err, consensus.ErrOverloaded) {
 			return e.unready(ctx, err)
 		}
 		if !wait.Sleep(ctx, e.cfg.Pace.Tick) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
@@ -56,18 +57,18 @@ func (e *Engine) settleVersion(ctx context.Context) error {
 // Finalize raises the cluster version to this node's build level, without waiting for
 // FinalizeAfter. It returns nil if the cluster is already there.
 //
-// If nodes keep blocking for a few seconds, it returns a *[outcome.VersionError] that names them. If ctx or
-// the engine ends first, the error is [outcome.ErrNoQuorum] or [outcome.ErrClosed] when nothing has happened, and
-// otherwise [outcome.ErrUnknown].
+// If nodes keep blocking for a few seconds, it returns a *[consensus.VersionError] that names them. If ctx or
+// the engine ends first, the error is [consensus.ErrNoQuorum] or [consensus.ErrClosed] when nothing has happened, and
+// otherwise [consensus.ErrUnknown].
 func (e *Engine) Finalize(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(e.ctx, func() { cancel(outcome.ErrClosed) })()
+	defer context.AfterFunc(e.ctx, func() { cancel(consensus.ErrClosed) })()
 
 	var (
 		to       = e.versions.Level
 		limit    = time.Now().Add(config.VersionGrace(e.cfg.Pace))
-		refusal  *outcome.VersionError
+		refusal  *consensus.VersionError
 		proposed bool // some request may have reached the log
 	)
 	for ctx.Err() == nil {
@@ -86,7 +87,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 			}
 			proposed, refusal = proposed || unsure, nil
 			if len(found) > 0 {
-				refusal = &outcome.VersionError{Need: to, Have: have, Blockers: found}
+				refusal = &consensus.VersionError{Need: to, Have: have, Blockers: found}
 			}
 		}
 
@@ -104,8 +105,8 @@ func (e *Engine) Finalize(ctx context.Context) error {
 			fmt.Errorf("finalize: %w", outcome.ContextError(ctx)),
 			func(ctx context.Context) (any, error) { return nil, e.Finalize(ctx) },
 		)
-	case errors.Is(context.Cause(ctx), outcome.ErrClosed):
-		return fmt.Errorf("finalize: %w", outcome.ErrClosed)
+	case errors.Is(context.Cause(ctx), consensus.ErrClosed):
+		return fmt.Errorf("finalize: %w", consensus.ErrClosed)
 	case refusal != nil:
 		return fmt.Errorf("finalize: %w: %w", refusal, outcome.ContextError(ctx))
 	}
@@ -114,7 +115,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 
 // askToFinalize asks the leader once for version to. It returns the blockers, whether the leader may have
 // proposed the new version, or a missing permission.
-func (e *Engine) askToFinalize(ctx context.Context, to int) (found []outcome.Blocker, unsure bool, denied *outcome.DeniedError) {
+func (e *Engine) askToFinalize(ctx context.Context, to int) (found []consensus.Blocker, unsure bool, denied *consensus.DeniedError) {
 	b, err := e.askLeaderAboutVersion(ctx, voter.MethodFinalize, to, e.server.AnswerFinalize)
 	switch code := voter.RemoteCode(err); {
 	case code == transport.Unavailable || transport.Unsent(err):

@@ -8,13 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -100,7 +100,7 @@ func (e *Engine) announceLeave(ctx context.Context) {
 // If no member can take over, a node with a Dir keeps its vote and is expected back, and the log
 // warns if the quorum goes with it. A node without a Dir, or one that leaves permanently (see
 // [Engine.BeginLeave]), shrinks the voter set instead. A permanent leave that keeps its vote while
-// other members depend on it returns a *[outcome.SeatError].
+// other members depend on it returns a *[consensus.SeatError].
 func (e *Engine) Leave(ctx context.Context) error {
 	e.departure.add(voter.LeaveDrained)
 	defer e.founder.Withdraw()
@@ -171,7 +171,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		waited := late && (time.Since(began) > 2*finishWait || e.ownVerdict() == voters.Released)
 		switch {
 		case e.ctx.Err() != nil:
-			return 0, fmt.Errorf("leave: %w", outcome.ErrClosed)
+			return 0, fmt.Errorf("leave: %w", consensus.ErrClosed)
 		case err == nil && verdict != voters.HandingOver && verdict != voters.Finishing:
 			return verdict, nil
 		case verdict == voters.Finishing && (waited || ctx.Err() != nil), err != nil && !e.worthAsking(time.Since(heard)):
@@ -181,7 +181,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		case ctx.Err() != nil:
 			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w", context.Cause(ctx))
 		case time.Since(heard) > lag.Of(e).Stretch(leaderlessWait):
-			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", outcome.ErrNoQuorum, err)
+			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", consensus.ErrNoQuorum, err)
 		}
 
 		wait.Await(ctx, e.cfg.Pace.Tick, hintChanged, nil)
@@ -323,5 +323,5 @@ func (e *Engine) notDecommissioned(verdict voters.Verdict) error {
 		reason = "it is still a voter, because there is no quorum " +
 			"(keep its directory, start it and the other voters, and repeat the call)"
 	}
-	return &outcome.SeatError{Order: "decommission", Node: e.cfg.Name, Reason: reason}
+	return &consensus.SeatError{Order: "decommission", Node: e.cfg.Name, Reason: reason}
 }

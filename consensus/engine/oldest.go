@@ -6,12 +6,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -63,7 +63,7 @@ func (e *Engine) redialOlderPeers(ctx context.Context) {
 	defer cancel()
 
 	var dials sync.WaitGroup
-	for _, addr := range hidden.Of(e.cfg.Transport).OlderPeerAddrs() {
+	for _, addr := range e.cfg.Transport.OlderPeerAddrs() {
 		dials.Go(func() {
 			// The transport records what the greeting shows.
 			if conn, err := e.cfg.Transport.DialGossip(ctx, addr, ""); err == nil {
@@ -112,19 +112,19 @@ func (e *Engine) belowOldest() error {
 	}
 
 	step := "upgrade a node that may vote, which raises it, or run 'clatter version finalize' of the nodes' release"
-	if older := hidden.Of(e.cfg.Transport).OlderPeer(); older != nil {
+	if older := e.cfg.Transport.OlderPeer(); older != nil {
 		step = older.Error()
 	} else if obstacle := e.raiseObstacle.Load(); obstacle != nil {
 		step = "the leader cannot raise it: " + *obstacle
 	} else if !e.cfg.NonVoter {
 		step = "the leader has not raised it yet"
 	}
-	return &belowOldestError{&outcome.VersionError{Need: need, Have: have}, step}
+	return &belowOldestError{&consensus.VersionError{Need: need, Have: have}, step}
 }
 
 // belowOldestError replaces the advice of a VersionError, because FinalizeAfter and Admin.Finalize do not help.
 type belowOldestError struct {
-	versions *outcome.VersionError
+	versions *consensus.VersionError
 	step     string
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
@@ -35,15 +36,15 @@ func (e *Engine) Transfer(ctx context.Context, name string) error {
 }
 
 // command has an order carried out by whoever leads, and returns when it is over. Errors:
-// a *[outcome.SeatError]; when ctx or the engine ends first [outcome.ErrNoQuorum] or [outcome.ErrClosed] if no leader
-// has heard of the order, else [outcome.ErrUnknown].
+// a *[consensus.SeatError]; when ctx or the engine ends first [consensus.ErrNoQuorum] or [consensus.ErrClosed] if no leader
+// has heard of the order, else [consensus.ErrUnknown].
 func (e *Engine) command(ctx context.Context, what string, o voters.Order, name string) error {
 	if denied := e.deniedAdmin(); denied != nil {
 		return fmt.Errorf("%s %s: %w", what, name, denied)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(e.ctx, func() { cancel(outcome.ErrClosed) })()
+	defer context.AfterFunc(e.ctx, func() { cancel(consensus.ErrClosed) })()
 	sent, why := false, ""
 	began, _, _ := e.hint.Read()
 	// A leadership is handed on in no time, a seat takes some looks at the group.
@@ -70,7 +71,7 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 		case b[0] == voter.ChangeDone:
 			return nil
 		case b[0] == voter.ChangeRefused:
-			return &outcome.SeatError{Order: what, Node: name, Reason: string(b[1:])}
+			return &consensus.SeatError{Order: what, Node: name, Reason: string(b[1:])}
 		default:
 			sent, why = true, string(b[1:])
 		}
@@ -78,8 +79,8 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 		rest = min(2*rest, voter.ReviewTicks*e.cfg.Pace.Tick)
 	}
 	switch {
-	case !sent && errors.Is(context.Cause(ctx), outcome.ErrClosed):
-		return fmt.Errorf("%s %s: %w", what, name, outcome.ErrClosed)
+	case !sent && errors.Is(context.Cause(ctx), consensus.ErrClosed):
+		return fmt.Errorf("%s %s: %w", what, name, consensus.ErrClosed)
 	case !sent:
 		return outcome.NoQuorum(ctx, what+" "+name, e.why())
 	}

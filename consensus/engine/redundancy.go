@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/core/voters"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -40,7 +41,7 @@ func (e *Engine) awaitRedundancy(ctx context.Context) error {
 	case <-e.redundancy.restored:
 		return e.current(ctx) // the channel is also closed when the replica or the engine ends
 	case <-e.ctx.Done():
-		return fmt.Errorf("ready: %w", outcome.ErrClosed)
+		return fmt.Errorf("ready: %w", consensus.ErrClosed)
 	case <-ctx.Done():
 	}
 	if why := e.redundancy.why.Load(); why != nil && e.why() == nil {
@@ -61,7 +62,7 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 
 	for {
 		if err := e.current(ctx); err != nil {
-			if e.Err() != nil || errors.Is(err, outcome.ErrClosed) || !retry.Sleep(ctx) {
+			if e.Err() != nil || errors.Is(err, consensus.ErrClosed) || !retry.Sleep(ctx) {
 				return
 			}
 			continue

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -143,5 +143,5 @@ func (e *Engine) requireVersion(ctx context.Context, need int) error {
 	if len(blockers) == 0 {
 		blockers = config.FailedHolders(e.failedMembers())
 	}
-	return &outcome.VersionError{Need: need, Have: have, Blockers: blockers}
+	return &consensus.VersionError{Need: need, Have: have, Blockers: blockers}
 }

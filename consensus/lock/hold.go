@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/lease"
 )
 
 // Hold is a lock that was granted.
@@ -121,11 +122,11 @@ func (h *Hold) Verify(ctx context.Context) error {
 // valid any more never holds, unless its node leaves or its session is closed: who is waited for then
 // can still write down what it has done.
 func (h *Hold) Guard() consensus.Guard {
-	g := h.granted().Guard()
+	g := lease.GuardOf(h.granted().Guard())
 	if h.unlocked() {
 		g.Token = 0
 	}
-	return g
+	return g.Public()
 }
 
 // Unlock ends the hold for its holder at once and then frees the lock. It may be

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -48,7 +49,7 @@ func TestTheSameNameInAnotherClusterIsAnotherLock(t *testing.T) {
 
 		other, err := two.Mutex("m").Lock(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, h.Guard().Hold.Session, other.Guard().Hold.Session, "ids of two clusters coincide")
+		require.Equal(t, lease.GuardOf(h.Guard()).Hold.Session, lease.GuardOf(other.Guard()).Hold.Session, "ids of two clusters coincide")
 		time.AfterFunc(time.Second, func() { _ = other.Unlock(context.WithoutCancel(t.Context())) })
 		in, err = two.Mutex("m").Lock(h.Context())
 		require.NoError(t, err, "a stranger's hold is no deadlock")

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/display"
@@ -67,16 +68,16 @@ type Checker interface {
 	// Override reports whether a node may use the field that o describes, and logs and counts a refusal.
 	Override(who transport.Identity, o *permit.Override) bool
 	// Cluster returns the refusal if a node may not do something to the cluster, and otherwise nil.
-	Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError
+	Cluster(who transport.Identity, action permit.Action) *consensus.DeniedError
 	// Check returns the first refusal, or nil. The accesses have the names that are stored. site is
 	// the site that will serve them, or "" for this cluster.
-	Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError
+	Check(who transport.Identity, site string, accesses ...permit.Access) *consensus.DeniedError
 	// Request checks the names in a description, but not the sessions. It refuses nil.
-	Request(who transport.Identity, r *permit.Request) *outcome.DeniedError
+	Request(who transport.Identity, r *permit.Request) *consensus.DeniedError
 	// RequestAt is Request with the site of Check.
-	RequestAt(who transport.Identity, site string, r *permit.Request) *outcome.DeniedError
+	RequestAt(who transport.Identity, site string, r *permit.Request) *consensus.DeniedError
 	// Refuse logs, counts and returns a refusal that the caller has decided on.
-	Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError
+	Refuse(who transport.Identity, action permit.Action, reason string) *consensus.DeniedError
 
 	// Command, Query and Watch describe a request, or return nil if package permit does not know it.
 	Command(c command.Cmd, clusterVersion int) *permit.Request
@@ -163,15 +164,15 @@ func (c *checker) Override(who transport.Identity, o *permit.Override) bool {
 	return denied == nil
 }
 
-func (c *checker) Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError {
+func (c *checker) Cluster(who transport.Identity, action permit.Action) *consensus.DeniedError {
 	return c.Check(who, "", permit.Access{Action: action, Kind: permit.Cluster})
 }
 
-func (c *checker) Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError {
+func (c *checker) Check(who transport.Identity, site string, accesses ...permit.Access) *consensus.DeniedError {
 	return c.check(who, site, false, accesses...)
 }
 
-func (c *checker) check(who transport.Identity, site string, submits bool, accesses ...permit.Access) *outcome.DeniedError {
+func (c *checker) check(who transport.Identity, site string, submits bool, accesses ...permit.Access) *consensus.DeniedError {
 	denied := c.first(who, site, submits, accesses...)
 	if denied != nil {
 		c.record(denied)
@@ -179,7 +180,7 @@ func (c *checker) check(who transport.Identity, site string, submits bool, acces
 	return denied
 }
 
-func (c *checker) first(who transport.Identity, site string, submits bool, accesses ...permit.Access) *outcome.DeniedError {
+func (c *checker) first(who transport.Identity, site string, submits bool, accesses ...permit.Access) *consensus.DeniedError {
 	var buf [2]permit.Access
 	for _, stored := range accesses {
 		// The caller's own name comes last, and explains a refusal better than the reserved ones within it.
@@ -189,18 +190,18 @@ func (c *checker) first(who transport.Identity, site string, submits bool, acces
 				_, ok = c.ask(who, other, site, false)
 			}
 			if !ok {
-				return &outcome.DeniedError{Node: who.Name, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: reason}
+				return &consensus.DeniedError{Node: who.Name, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: reason}
 			}
 		}
 	}
 	return nil
 }
 
-func (c *checker) Request(who transport.Identity, r *permit.Request) *outcome.DeniedError {
+func (c *checker) Request(who transport.Identity, r *permit.Request) *consensus.DeniedError {
 	return c.RequestAt(who, "", r)
 }
 
-func (c *checker) RequestAt(who transport.Identity, site string, r *permit.Request) *outcome.DeniedError {
+func (c *checker) RequestAt(who transport.Identity, site string, r *permit.Request) *consensus.DeniedError {
 	switch {
 	case r == nil:
 		return c.Refuse(who, Unknown, permit.ErrUnknown.Error())
@@ -233,13 +234,13 @@ func known(r permit.Request, err error) *permit.Request {
 	return &r
 }
 
-func (c *checker) Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError {
-	denied := &outcome.DeniedError{Node: who.Name, Action: action, Kind: permit.Cluster, Reason: reason}
+func (c *checker) Refuse(who transport.Identity, action permit.Action, reason string) *consensus.DeniedError {
+	denied := &consensus.DeniedError{Node: who.Name, Action: action, Kind: permit.Cluster, Reason: reason}
 	c.record(denied)
 	return denied
 }
 
-func (c *checker) record(e *outcome.DeniedError) {
+func (c *checker) record(e *consensus.DeniedError) {
 	total, due := c.refused[indexOf(e.Action)].add()
 	if !due {
 		return
@@ -253,7 +254,7 @@ func (c *checker) record(e *outcome.DeniedError) {
 }
 
 func (c *checker) Incoming(from transport.Identity, what string, req []byte) error {
-	var denied *outcome.DeniedError
+	var denied *consensus.DeniedError
 	if needs, err := permit.Call(what, req); err != nil {
 		denied = c.Refuse(from, Unknown, what+": "+err.Error())
 	} else if needs.Caller.Action != "" {
@@ -284,7 +285,7 @@ func (c *checker) Outgoing(to transport.Identity, what string, req []byte) error
 }
 
 // Remote returns the refusal that a call was answered with, or nil.
-func Remote(err error) *outcome.DeniedError {
+func Remote(err error) *consensus.DeniedError {
 	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Code == transport.Invalid {
 		return outcome.ParseDenied(remote.Message)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/consensus"
 )
 
 func (c *checker) Changed() <-chan struct{} { return *c.changed.Load() }
@@ -48,7 +48,7 @@ func OnChange(c Checker, f func()) (stop func()) {
 // While returns a context that ends when check refuses, with the refusal as its cause. It calls check
 // before it returns and after each change of the policy, possibly at the same time. A nil c allows
 // everything.
-func While(ctx context.Context, c Checker, check func() *outcome.DeniedError) (_ context.Context, stop func()) {
+func While(ctx context.Context, c Checker, check func() *consensus.DeniedError) (_ context.Context, stop func()) {
 	if c == nil {
 		return ctx, func() {}
 	}

@@ -1,8 +1,8 @@
 package access
 
 import (
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command/permit"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -11,7 +11,7 @@ const NoRole = "the policy gives this node no role"
 
 // WithoutRole logs, counts and returns a refusal if no request of who can be allowed, so that nobody
 // has to read one. It returns nil if c is nil, and for a user's function, which has no roles.
-func WithoutRole(c Checker, who transport.Identity) *outcome.DeniedError {
+func WithoutRole(c Checker, who transport.Identity) *consensus.DeniedError {
 	own, ok := c.(*checker)
 	if !ok {
 		return nil

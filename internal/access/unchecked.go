@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/transport"
@@ -115,5 +116,5 @@ func (u *Unchecked) refuse(peer transport.Identity, what string, a permit.Access
 		u.log.Warn("this node does not act for a peer, because it cannot check the peer's permissions",
 			"peer", peer.Name, "call", what, "fix", u.reason(enforcer), "total", total)
 	}
-	return errors.New(outcome.DeniedText(&outcome.DeniedError{Node: peer.Name, Action: a.Action, Kind: a.Kind, Name: a.Name, Reason: u.reason(enforcer)}))
+	return errors.New(outcome.DeniedText(&consensus.DeniedError{Node: peer.Name, Action: a.Action, Kind: a.Kind, Name: a.Name, Reason: u.reason(enforcer)}))
 }

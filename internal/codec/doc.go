@@ -5,8 +5,7 @@
 // log entries are still being applied.
 //
 // Only this package touches a coder's buffer, because a reader of a stream has just a part of its
-// input at hand. A test in internal/test/tidy checks that. The names stay exported because the released
-// method consensus.Guard.Fields takes a Coder.
+// input at hand. A test in internal/test/tidy checks that.
 //
 // The encoding is stored in logs, snapshots and backups, so it never changes.
 package codec

@@ -250,7 +250,7 @@ type Guard struct {
 	Token Token
 }
 
-// Fields encodes or decodes the guard. It is promoted to consensus.Guard, but is not for users.
+// Fields encodes or decodes the guard.
 func (m *Guard) Fields(k *codec.Coder) {
 	k.Uint8((*uint8)(&m.Space))
 	k.String(&m.Name)

@@ -27,7 +27,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/consensus"
 )
 
 // Sizes up to which the history of one object is searched in milliseconds.
@@ -58,14 +58,14 @@ type record[C, R any] struct {
 const never = math.MaxInt64
 
 // Do runs fn, which makes the call, and returns what fn returned. An error that Is
-// [outcome.ErrUnknown] means that the call may still happen, at any time; any other
+// [consensus.ErrUnknown] means that the call may still happen, at any time; any other
 // means that nothing happened, and nothing is kept. What the object itself has answered,
 // such as that a key does not exist, is a result: fn returns it as an R.
 func (l *Log[C, R]) Do(object string, call C, fn func() (R, error)) (R, error) {
 	return l.Record(object, call, fn, mayStillHappen)
 }
 
-func mayStillHappen(err error) bool { return errors.Is(err, outcome.ErrUnknown) }
+func mayStillHappen(err error) bool { return errors.Is(err, consensus.ErrUnknown) }
 
 // Record is like [Log.Do], but unknown decides which errors mean that the call may still happen.
 func (l *Log[C, R]) Record(object string, call C, fn func() (R, error), unknown func(error) bool) (R, error) {

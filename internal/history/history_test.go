@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -65,7 +66,7 @@ func TestAnUnknownWriteMayHappenLateOrNever(t *testing.T) {
 
 func TestARefusedWriteNeverHappens(t *testing.T) {
 	var l Log[string, string]
-	call(&l, "no", "", outcome.ErrNoQuorum)
+	call(&l, "no", "", consensus.ErrNoQuorum)
 	call(&l, "", "", nil)
 	require.Empty(t, verdict(&l))
 	call(&l, "", "no", nil)

@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 )
-
-// ErrContended reports that a call's context ended after most of its time had gone on conflicts with
-// other writers. Nothing happened, so such an error also matches [ErrNoQuorum].
-var ErrContended = errors.New("contended by other writers")
 
 // Conflicts counts how often a call that reads, compares and writes had to start again, and the time
 // that this took.
@@ -37,15 +34,15 @@ func (c *Conflicts) Add(kind, name string, began time.Time) {
 func (c *Conflicts) Waited(from, until time.Time) { c.spent += max(until.Sub(from), 0) }
 
 // Explain adds the conflicts to the error of a call that ended because ctx did, and returns any other
-// error as it is. The result matches all that err does. It also matches [ErrContended] if nothing
+// error as it is. The result matches all that err does. It also matches [consensus.ErrContended] if nothing
 // happened, no quorum is known to be missing, and conflicts took most of the time: a node needs a while
 // to notice that it is cut off. what names the call.
 func (c *Conflicts) Explain(ctx context.Context, what string, err error) error {
-	if c.Count == 0 || ctx.Err() == nil || (!errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown)) {
+	if c.Count == 0 || ctx.Err() == nil || (!errors.Is(err, consensus.ErrNoQuorum) && !errors.Is(err, consensus.ErrUnknown)) {
 		return err
 	}
 	ended, ok := errors.AsType[*endedError](err)
-	if ok && ended.why == nil && !errors.Is(err, ErrUnknown) && 2*c.spent > time.Since(c.began) {
+	if ok && ended.why == nil && !errors.Is(err, consensus.ErrUnknown) && 2*c.spent > time.Since(c.began) {
 		return &contendedError{what, c.String(), err, ended.cause}
 	}
 	return fmt.Errorf("after %s: %w", c.String(), err)
@@ -59,7 +56,7 @@ func (c *Conflicts) String() string {
 	return fmt.Sprintf("%d conflicts, the last on %s %s", c.Count, c.Kind, display.Quote(c.Name))
 }
 
-// contendedError matches ErrContended and all that err does.
+// contendedError matches consensus.ErrContended and all that err does.
 type contendedError struct {
 	what      string
 	conflicts string
@@ -69,9 +66,9 @@ type contendedError struct {
 
 func (e *contendedError) Error() string {
 	return fmt.Sprintf("%s: %v (%v): nothing has happened, so call again or allow more time: %v",
-		e.what, ErrContended, e.conflicts, e.cause)
+		e.what, consensus.ErrContended, e.conflicts, e.cause)
 }
 
-func (e *contendedError) Is(target error) bool { return target == ErrContended }
+func (e *contendedError) Is(target error) bool { return target == consensus.ErrContended }
 
 func (e *contendedError) Unwrap() error { return e.err }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 )
@@ -15,7 +16,7 @@ func FuzzARefusalTravelsAsText(f *testing.F) {
 	f.Add("n1", "\xff\x1b[2J", "fra", ` at site "x": `, false)
 	f.Add("", "", "", head+`"`, false)
 	f.Fuzz(func(t *testing.T, node, name, site, reason string, prefix bool) {
-		for _, e := range []*DeniedError{
+		for _, e := range []*consensus.DeniedError{
 			{Node: node, Action: permit.Write, Kind: permit.OnceKey, Name: name, Prefix: prefix, Site: site, Reason: reason},
 			{Node: node, Action: permit.Vote, Kind: permit.Cluster, Reason: reason},
 		} {

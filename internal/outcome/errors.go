@@ -5,40 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/clatter-go/clatter/consensus"
 )
 
-var (
-	// ErrNoQuorum reports that nothing happened: no attempt of the call reached a
-	// node that might have put it in the log.
-	ErrNoQuorum = errors.New("no quorum")
-	// ErrKeyTaken reports a OnceKey that names another call, made before with another
-	// payload; nothing happened.
-	ErrKeyTaken = errors.New("the OnceKey was already used for a different call")
-	// ErrSessionExpired reports that the session ended, and with it all it held.
-	ErrSessionExpired = errors.New("session expired")
-	// ErrOverloaded reports that too much is outstanding on this node, or that a table of
-	// the cluster is full. Either way nothing has happened, and the text says which bound it
-	// is. What ends something (a delete, an unlock, a cancel, a close) makes room.
-	ErrOverloaded = errors.New("overloaded")
-	// ErrSuperseded reports that the node has stopped because another cluster has taken the place of its own.
-	ErrSuperseded = errors.New("the cluster was superseded")
-	// ErrClosed reports that the node was closed.
-	ErrClosed = errors.New("the node, session or handle is closed and cannot be used again; open a new one")
-	// ErrInvalid reports arguments that can never work; nothing was sent.
-	ErrInvalid = errors.New("invalid")
-)
+// ErrSuperseded reports that the node has stopped because another cluster has taken the place of its own.
+var ErrSuperseded = errors.New("the cluster was superseded")
 
-// NothingDone makes err Is [ErrNoQuorum], without blaming the quorum in its text: a call that
+// NothingDone makes err Is [consensus.ErrNoQuorum], without blaming the quorum in its text: a call that
 // waited for something else when its context ended has done nothing either. It is for those who
 // build primitives.
 func NothingDone(err error) error { return idle{err} }
 
 type idle struct{ error }
 
-func (e idle) Is(target error) bool { return target == ErrNoQuorum }
+func (e idle) Is(target error) bool { return target == consensus.ErrNoQuorum }
 func (e idle) Unwrap() error        { return e.error }
 
-// endedError says how a call ended whose context ended. It Is ErrNoQuorum, what was missing,
+// endedError says how a call ended whose context ended. It Is consensus.ErrNoQuorum, what was missing,
 // the cause that the caller gave to the context, and the context's own error: callers test for any
 // of them, and none may hide another.
 type endedError struct {
@@ -53,7 +37,7 @@ type endedError struct {
 func (e *endedError) Error() string {
 	s := cmp.Or(e.instead, "nothing has happened") // and no quorum was missing
 	if e.why != nil {
-		s = fmt.Sprintf("%v (%s)", ErrNoQuorum, e.why)
+		s = fmt.Sprintf("%v (%s)", consensus.ErrNoQuorum, e.why)
 	}
 	if e.what != "" {
 		s = e.what + ": " + s
@@ -66,7 +50,7 @@ func (e *endedError) Error() string {
 
 // Unwrap returns what errors.Is can find.
 func (e *endedError) Unwrap() []error {
-	all := []error{ErrNoQuorum}
+	all := []error{consensus.ErrNoQuorum}
 	for _, err := range []error{e.why, e.cause, e.ctx} {
 		if err != nil {
 			all = append(all, err)

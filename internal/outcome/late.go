@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
 )
 
@@ -12,9 +13,9 @@ import (
 type Late chan<- bool
 
 // ExpectLate returns the Late of the command that was given up with err, or nil unless err is an
-// [*UnknownError]. The link must end it.
+// [*consensus.UnknownError]. The link must end it.
 func ExpectLate(err error) Late {
-	u, ok := errors.AsType[*UnknownError](err)
+	u, ok := errors.AsType[*consensus.UnknownError](err)
 	if !ok {
 		return nil
 	}
@@ -34,7 +35,7 @@ func (l Late) End(answered bool) {
 // AwaitLate waits until the command that was given up with err has left its link, and reports whether it
 // was answered. It returns false at once if the command is not in flight. Only one caller may wait.
 func AwaitLate(ctx context.Context, err error) (answered bool) {
-	u, ok := errors.AsType[*UnknownError](err)
+	u, ok := errors.AsType[*consensus.UnknownError](err)
 	if !ok || hidden.Of(u).Late == nil {
 		return false
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/clatter-go/clatter/consensus"
 )
 
 func TestErrorsWithHiddenStateCanBeWrittenAsYAML(t *testing.T) {
@@ -13,7 +15,7 @@ func TestErrorsWithHiddenStateCanBeWrittenAsYAML(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "file: log\noffset: 7\nreason: checksum mismatch\n", string(text))
 
-	text, err = yaml.Marshal(OutcomeLost(ErrSessionExpired))
+	text, err = yaml.Marshal(OutcomeLost(consensus.ErrSessionExpired))
 	require.NoError(t, err)
 	require.Equal(t, "{}\n", string(text))
 }

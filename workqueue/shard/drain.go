@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/lease"
 )
 
 // Before an orderly hand-over ends a function, its requests get time to finish. Nobody serves new requests
@@ -84,7 +85,7 @@ func (r *runner) callContext(held context.Context, s *Shard) (context.Context, c
 			case <-r.w.keeper.Refusing(false, ""): // Leave cannot wait any longer
 				return false
 			default:
-				return s.Guard().Token != 0 && x.isWorking()
+				return lease.GuardOf(s.Guard()).Token != 0 && x.isWorking()
 			}
 		})
 	})

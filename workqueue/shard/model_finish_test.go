@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
@@ -26,7 +27,7 @@ func (m *model) finish() {
 		var stuck []string
 		m.locked(func() {
 			for c := range m.busy {
-				if c.delay == time.Hour && c.ctx.Err() != nil && !c.process.dead && c.Guard().Token != 0 {
+				if c.delay == time.Hour && c.ctx.Err() != nil && !c.process.dead && lease.GuardOf(c.Guard()).Token != 0 {
 					stuck = append(stuck, c.Name())
 				}
 			}

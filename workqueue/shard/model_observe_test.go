@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
@@ -148,7 +149,7 @@ func (m *model) checkStart(c *modelCall) {
 			running++
 		}
 		shares := other.Name() == c.Name() || slices.ContainsFunc(modelKeys, func(key string) bool { return c.Owns(key) && other.Owns(key) })
-		if leased := !other.process.dead && other.Guard().Token != 0; shares && (other.live() || leased) {
+		if leased := !other.process.dead && lease.GuardOf(other.Guard()).Token != 0; shares && (other.live() || leased) {
 			m.Errorf("%v starts beside %v, whose context has the error %v", c, other, other.ctx.Err())
 		}
 	}

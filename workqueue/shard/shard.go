@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
@@ -67,7 +68,7 @@ func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
 		switch {
 		case len(data) > MaxCheckpoint:
 			return invalid("it has %d bytes, and may have %d", len(data), MaxCheckpoint)
-		case s.Guard().Token == 0:
+		case lease.GuardOf(s.Guard()).Token == 0:
 			return lock.ErrStaleToken
 		case s.term.count == 0: // nothing would delete the checkpoint of a removed shard
 			switch e, err := tx.Get(shardDir + s.name); {

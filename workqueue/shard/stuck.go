@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
 
@@ -35,7 +36,7 @@ func (r *runner) awaitReturn(c *call, result <-chan error) error {
 			r.w.warn("a shard is stuck: its function or a request has not returned after its context ended", context.Cause(c.ctx), r.attr())
 			t.State = Stuck
 		case <-check.C:
-			if c.shard.Guard().Token != 0 && r.term.session.Context().Err() == nil {
+			if lease.GuardOf(c.shard.Guard()).Token != 0 && r.term.session.Context().Err() == nil {
 				continue
 			}
 			check.Stop()

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/test/kit/hostile"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -102,7 +102,7 @@ func FuzzIdentity(f *testing.F) {
 		var got Identity
 		hostile.Bounded(t, len(b), func() { got, err = s.Load() })
 		if err != nil {
-			var damaged *outcome.DamagedError
+			var damaged *consensus.DamagedError
 			require.ErrorAs(t, err, &damaged)
 			return
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/forming"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -108,7 +107,7 @@ func (f *Bootstrapper) lockedOut() error {
 	switch {
 	case f.cfg.Transport.TooOld() != nil:
 		return errLockedOut
-	case hidden.Of(f.cfg.Transport).OlderPeer() != nil:
+	case f.cfg.Transport.OlderPeer() != nil:
 		return errOlderCluster
 	}
 	return nil

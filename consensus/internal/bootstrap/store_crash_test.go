@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/core/founding"
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -156,7 +156,7 @@ func TestEachByteOfTheIdentityCounts(t *testing.T) {
 		points++
 		require.NoError(t, vfs.WriteFile(disk, path, b))
 		_, err := (&Store{FS: disk, dir: "data"}).Load()
-		var damaged *outcome.DamagedError
+		var damaged *consensus.DamagedError
 		require.ErrorAs(t, err, &damaged, "point %d", points)
 		require.Equal(t, path, damaged.File)
 		require.Zero(t, damaged.Offset)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
@@ -78,7 +79,7 @@ func (c *Client) lateAnswer(k *call) *command.Result {
 }
 
 // unknown is the error of a call that may have reached the log.
-func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
+func (c *Client) unknown(k *call, cause error) *consensus.UnknownError {
 	first := cmp.Or(k.first, k)
 	return outcome.Unanswered(cause, func(ctx context.Context) (command.Result, error) { return c.retry(ctx, first) })
 }
@@ -103,10 +104,10 @@ func (c *Client) retry(ctx context.Context, k *call) (command.Result, error) {
 		return *late, nil
 	}
 	if err == nil && r.Code == command.Stale {
-		err = c.unknown(again, fmt.Errorf("%w: its answer was given up", outcome.ErrOutcomeLost))
+		err = c.unknown(again, fmt.Errorf("%w: its answer was given up", consensus.ErrOutcomeLost))
 	}
 	return r, err
 }
 
 // errLost is the cause of an outcome that went with its session.
-var errLost = fmt.Errorf("%w: %w", outcome.ErrOutcomeLost, outcome.ErrSessionExpired)
+var errLost = fmt.Errorf("%w: %w", consensus.ErrOutcomeLost, consensus.ErrSessionExpired)

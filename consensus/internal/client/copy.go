@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
@@ -37,7 +38,7 @@ func (c *Client) Copy(ctx context.Context) (*protocol.Copy, error) {
 // CopyTo copies the state linearizably, to the writer that to returns: all that was answered before
 // the call is in it. This node's own replica writes it in pieces, if that is in touch with the leader.
 // Otherwise it is fetched from another voter, again and again until it is here whole or ctx ends,
-// then with [outcome.ErrNoQuorum]. to is called at most once, and its errors and those of its writer
+// then with [consensus.ErrNoQuorum]. to is called at most once, and its errors and those of its writer
 // are returned as they are.
 func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 	if err := c.permittedCopy(); err != nil {
@@ -45,7 +46,7 @@ func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(c.ctx, func() { cancel(outcome.ErrClosed) })()
+	defer context.AfterFunc(c.ctx, func() { cancel(consensus.ErrClosed) })()
 	begun := false
 	for ctx.Err() == nil {
 		err := c.copyOnce(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
@@ -55,14 +56,14 @@ func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 		if begun && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return context.Cause(ctx)
 		}
-		if begun || errors.Is(err, outcome.ErrDenied) {
+		if begun || errors.Is(err, consensus.ErrDenied) {
 			return err
 		}
 		c.cfg.Logger.Debug("consensus: the state is not copied yet", "err", err)
 		wait.Sleep(ctx, protocol.RetryWait)
 	}
-	if errors.Is(context.Cause(ctx), outcome.ErrClosed) {
-		return outcome.ErrClosed
+	if errors.Is(context.Cause(ctx), consensus.ErrClosed) {
+		return consensus.ErrClosed
 	}
 	return outcome.NoQuorum(ctx, "copy the state", c.host.Why())
 }

@@ -2,8 +2,8 @@
 // [Client]. It knows nothing of Raft, and reaches the replica of its own node through [Host].
 //
 // A call is resent with the same session and sequence number until it is answered or its context
-// ends. The error is then outcome.ErrNoQuorum if no attempt can have reached the log, and otherwise
-// outcome.ErrUnknown. A node that reaches a voter but not the leader has its calls relayed by that
+// ends. The error is then consensus.ErrNoQuorum if no attempt can have reached the log, and otherwise
+// consensus.ErrUnknown. A node that reaches a voter but not the leader has its calls relayed by that
 // voter after about two election timeouts. A silent link is kept until that other way has answered.
 //
 //	a command   client.go; link.go over a stream, local.go in process, relay.go through a voter

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/permit"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -58,7 +59,7 @@ func (c *Client) permittedCopy() error {
 }
 
 // denial keeps a nil pointer from becoming an error.
-func denial(e *outcome.DeniedError) error {
+func denial(e *consensus.DeniedError) error {
 	if e == nil {
 		return nil
 	}

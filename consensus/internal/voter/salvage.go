@@ -184,7 +184,7 @@ func eachEntry(ctx context.Context, l *wal.Log, first, last uint64, visit func(*
 	return nil
 }
 
-// AsDamaged turns an error that reports a corrupt log into an *outcome.DamagedError, and returns any
+// AsDamaged turns an error that reports a corrupt log into an *consensus.DamagedError, and returns any
 // other unchanged.
 func AsDamaged(err error) error {
 	if c := (*wal.CorruptError)(nil); errors.As(err, &c) {

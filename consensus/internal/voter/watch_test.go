@@ -11,11 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -91,7 +91,7 @@ func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 			require.NoError(t, n.Put(t.Context(), "w", "1"))
 		}
 		_, err = sub.Take()
-		var gone *outcome.CompactedError
+		var gone *consensus.CompactedError
 		require.ErrorAs(t, err, &gone)
 		require.Less(t, gone.Oldest, from)
 	})

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command/permit"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/policyfile"
 	"github.com/clatter-go/clatter/node/service"
@@ -109,7 +109,7 @@ func explainPolicy(policy *policyfile.Policy, node, site string, asked permit.Ac
 			q.Kind, q.Name, q.Prefix = other.Kind, other.Name, other.Prefix
 		}
 		if err := policy.Authorize(q); err != nil {
-			denied := outcome.DeniedError{Node: node, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: err.Error()}
+			denied := consensus.DeniedError{Node: node, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: err.Error()}
 			return policyVerdict{Reason: denied.Error()}
 		}
 		g := policy.Find(q)

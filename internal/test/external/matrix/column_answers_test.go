@@ -9,8 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -59,7 +59,7 @@ func (l answerLimit) loseAnswers(c *cell) []error {
 	ctx, value := c.ctx(), make([]byte, l.size)
 	hold, err := c.a.node.Mutex("ballast").Lock(ctx)
 	c.must(err)
-	s := hold.Guard().Session.(*session.Session)
+	s := lease.GuardOf(hold.Guard()).Session
 	c.must(hold.Unlock(ctx))
 
 	swap := command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "ballast/value", WantOld: true}}}

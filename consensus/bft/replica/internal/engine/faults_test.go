@@ -28,6 +28,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lease"
 )
 
 var chaos = flag.Duration("chaos", 0, "how long TestRandomFaults runs for each size of cluster")
@@ -231,7 +232,7 @@ func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
 		assert.Error(t, err)
 
 		// A faulty replica proposes, unchecked, mallory's command to close alice's session, and garbage.
-		end := command.Cmd{Session: hold.Guard().Hold.Session, Seq: 1 << 20, Op: command.OpCloseSession}
+		end := command.Cmd{Session: lease.GuardOf(hold.Guard()).Hold.Session, Seq: 1 << 20, Op: command.OpCloseSession}
 		batch := wire.Batch{
 			Stream: wire.Stream{Client: wire.ClientID{1}, Birth: uint64(c.top())}, Number: 1, Step: faulty[0].server.Status().Step,
 			Calls: []wire.Call{{ID: 1, Kind: wire.CallCommand, Body: end.Encode()}},

@@ -9,8 +9,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/test/external/soak/event"
 )
 
@@ -32,8 +32,8 @@ func passBarrier(ctx context.Context, w *worker) {
 	b := w.node.Barrier("round", event.Parties)
 	call := begin(event.Event{Kind: event.Enter})
 	generation, err := b.Enter(ctx)
-	if err != nil && !errors.Is(err, outcome.ErrNoQuorum) {
-		err = errors.Join(err, outcome.ErrUnknown) // only ErrNoQuorum rules out that the others began with it
+	if err != nil && !errors.Is(err, consensus.ErrNoQuorum) {
+		err = errors.Join(err, consensus.ErrUnknown) // only ErrNoQuorum rules out that the others began with it
 	}
 	call.N = int64(generation)
 	finish(call, err)

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/test/external/soak/event"
 )
 
@@ -18,10 +18,10 @@ func startCounters(ctx context.Context, w *worker, home cluster) {
 	w.write(ctx, 2*time.Second, func(ctx context.Context) {
 		call := begin(event.Event{Kind: event.Add})
 		var err error
-		if call.N, err = total.Add(ctx, 1); errors.Is(err, outcome.ErrUnknown) {
+		if call.N, err = total.Add(ctx, 1); errors.Is(err, consensus.ErrUnknown) {
 			ctx, cancel := extend(ctx)
 			defer cancel()
-			call.N, err = outcome.Retry[int64](ctx, err)
+			call.N, err = consensus.Retry[int64](ctx, err)
 		}
 		finish(call, err)
 		id, err := ids.Next(ctx)

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/twophase"
-	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/test/external/soak/event"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -63,7 +63,7 @@ func resultOf(err error) event.Result {
 		return event.Refused
 	case err == nil, errors.Is(err, twophase.ErrPending):
 		return event.OK
-	case errors.Is(err, outcome.ErrUnknown):
+	case errors.Is(err, consensus.ErrUnknown):
 		return event.Unknown
 	}
 	for _, refusal := range []error{kv.ErrConflict, kv.ErrNotFound, workqueue.ErrDuplicate, lock.ErrStaleToken, limit.ErrLimited} {

@@ -1,4 +1,4 @@
-package outcome
+package consensus
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 )
 
 // CompactedError ends a watch that would miss changes, because the cluster does not have the history
-// from which it would continue. It matches consensus.ErrCompacted. A new watch starts with the current state.
+// from which it would continue. It matches [ErrCompacted]. A new watch starts with the current state.
 type CompactedError struct {
 	// Oldest is the revision from which a watch can resume, or 0 if the topic keeps no history.
 	// It converts to a kv.Rev.
@@ -20,16 +20,16 @@ type CompactedError struct {
 
 // Error says where the history begins.
 func (e *CompactedError) Error() string {
-	return fmt.Sprintf("%v: it begins after revision %d. Start a new watch from the present state", base.ErrCompacted, e.Oldest)
+	return fmt.Sprintf("%v: it begins after revision %d. Start a new watch from the present state", ErrCompacted, e.Oldest)
 }
 
-// Is reports whether target is consensus.ErrCompacted.
-func (e *CompactedError) Is(target error) bool { return target == base.ErrCompacted }
+// Is reports whether target is [ErrCompacted].
+func (e *CompactedError) Is(target error) bool { return target == ErrCompacted }
 
 // StaleError reports a stale read for which no replica in reach is recent enough. It matches
-// consensus.ErrStale. Its revisions convert to kv.Rev.
+// [ErrStale]. Its revisions convert to kv.Rev.
 type StaleError struct {
-	// Age is the most that the newest of those replicas can be behind. It is consensus.AnyAge if the
+	// Age is the most that the newest of those replicas can be behind. It is [AnyAge] if the
 	// replica has not reached a leader since it started.
 	Age     time.Duration
 	MaxAge  time.Duration // the age that the read allowed
@@ -40,16 +40,16 @@ type StaleError struct {
 // Error says how old the replica is, and what the read required.
 func (e *StaleError) Error() string {
 	if e.Rev < e.AtLeast {
-		return fmt.Sprintf("%v: it is at revision %d, and %d was asked for", base.ErrStale, e.Rev, e.AtLeast)
+		return fmt.Sprintf("%v: it is at revision %d, and %d was asked for", ErrStale, e.Rev, e.AtLeast)
 	}
-	if e.Age == base.AnyAge {
-		return fmt.Sprintf("%v: it has not been in touch since its start, and %v was asked for", base.ErrStale, e.MaxAge)
+	if e.Age == AnyAge {
+		return fmt.Sprintf("%v: it has not been in touch since its start, and %v was asked for", ErrStale, e.MaxAge)
 	}
-	return fmt.Sprintf("%v: it may be %v old, and %v was asked for", base.ErrStale, e.Age.Round(time.Millisecond), e.MaxAge)
+	return fmt.Sprintf("%v: it may be %v old, and %v was asked for", ErrStale, e.Age.Round(time.Millisecond), e.MaxAge)
 }
 
-// Is reports whether target is consensus.ErrStale.
-func (e *StaleError) Is(target error) bool { return target == base.ErrStale }
+// Is reports whether target is [ErrStale].
+func (e *StaleError) Is(target error) bool { return target == ErrStale }
 
 // SeatError reports that the cluster refused to change its voters or its leader. The steps taken
 // until then remain, and are safe.
@@ -64,7 +64,7 @@ func (e *SeatError) Error() string {
 	return fmt.Sprintf("%s %s: refused: %s", e.Order, display.Text(e.Node), display.Text(e.Reason))
 }
 
-// DeniedError says which permission a request lacked. Nothing happened. It matches consensus.ErrDenied.
+// DeniedError says which permission a request lacked. Nothing happened. It matches [ErrDenied].
 type DeniedError struct {
 	Node   string        // the node that made the request
 	Action permit.Action // a node.Action, such as "write"
@@ -78,11 +78,11 @@ type DeniedError struct {
 // Error names the node and the permission.
 func (e *DeniedError) Error() string { return (*base.Denial)(e).Text(display.Quote, display.Text) }
 
-// Is reports whether target is consensus.ErrDenied.
-func (e *DeniedError) Is(target error) bool { return target == base.ErrDenied }
+// Is reports whether target is [ErrDenied].
+func (e *DeniedError) Is(target error) bool { return target == ErrDenied }
 
 // VersionError reports an operation that needs a higher cluster version, and the nodes that keep
-// the cluster below it. Nothing happened. It matches consensus.ErrVersion.
+// the cluster below it. Nothing happened. It matches [ErrVersion].
 type VersionError struct {
 	// Need is the version that the operation requires, and Have that of the cluster.
 	Need, Have int
@@ -108,5 +108,16 @@ func (e *VersionError) Error() string {
 	return text + ": " + base.DescribeBlockers(len(e.Blockers), func(i int) (string, string) { return e.Blockers[i].Node, e.Blockers[i].Reason })
 }
 
-// Is reports whether target is consensus.ErrVersion.
-func (e *VersionError) Is(target error) bool { return target == base.ErrVersion }
+// Is reports whether target is [ErrVersion].
+func (e *VersionError) Is(target error) bool { return target == ErrVersion }
+
+// EndedError is why a session has ended that an operator closed. It matches [ErrSessionExpired].
+type EndedError struct{ Reason string }
+
+// Error says so, with the reason.
+func (e *EndedError) Error() string {
+	return fmt.Sprintf("%v: an operator closed the session: %s", ErrSessionExpired, display.Text(e.Reason))
+}
+
+// Is reports whether target is [ErrSessionExpired].
+func (e *EndedError) Is(target error) bool { return target == ErrSessionExpired }

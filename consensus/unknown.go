@@ -1,4 +1,4 @@
-package outcome
+package consensus
 
 import (
 	"context"
@@ -6,13 +6,12 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/outcome/base"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
 )
 
 // UnknownError reports a call that was sent to the cluster and not answered, so it may have taken
-// effect. It matches consensus.ErrUnknown and the reason why the call ended. If its session ended
-// before the answer came, it also matches consensus.ErrOutcomeLost and consensus.ErrSessionExpired.
+// effect. It matches [ErrUnknown] and the reason why the call ended. If its session ended
+// before the answer came, it also matches [ErrOutcomeLost] and [ErrSessionExpired].
 //
 // An UnknownError is not safe for concurrent use.
 type UnknownError struct {
@@ -39,25 +38,25 @@ func (e *UnknownError) Error() string {
 	if c.Undone {
 		return fmt.Sprintf("%v: the request is being withdrawn, and you can call again", c.Cause)
 	}
-	if errors.Is(c.Cause, base.ErrOutcomeLost) {
-		return fmt.Sprintf("%v: the command was sent and not answered: %v", base.ErrUnknown, c.Cause)
+	if errors.Is(c.Cause, ErrOutcomeLost) {
+		return fmt.Sprintf("%v: the command was sent and not answered: %v", ErrUnknown, c.Cause)
 	}
-	return fmt.Sprintf("%v: the command was sent and not answered; Retry asks again: %v", base.ErrUnknown, c.Cause)
+	return fmt.Sprintf("%v: the command was sent and not answered; Retry asks again: %v", ErrUnknown, c.Cause)
 }
 
-// Is reports whether target is consensus.ErrUnknown.
-func (e *UnknownError) Is(target error) bool { return target == base.ErrUnknown }
+// Is reports whether target is [ErrUnknown].
+func (e *UnknownError) Is(target error) bool { return target == ErrUnknown }
 
 // Unwrap returns why the call ended.
 func (e *UnknownError) Unwrap() error { return e.state().Cause }
 
 // Retry resends the same command. The cluster applies it now if it never did, and otherwise repeats
 // its first answer. Nil therefore means that the command was applied once. Use the function
-// consensus.Retry if you also need the call's result.
+// [Retry] if you also need the call's result.
 //
 // If the cluster refused the command, Retry returns the error that the call would have returned.
 // If ctx ends first, it returns an *UnknownError again, which can be retried unless it matches
-// consensus.ErrOutcomeLost.
+// [ErrOutcomeLost].
 func (e *UnknownError) Retry(ctx context.Context) error {
 	_, err := e.state().Ask(ctx)
 	return err
