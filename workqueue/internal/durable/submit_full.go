@@ -12,7 +12,7 @@ const (
 )
 
 // fullness is what a queue has learned from refusals for lack of room. It lets a full queue answer any
-// number of callers with a few small commands. Queue.mu guards it.
+// number of callers with a few small commands. submitter.mu guards it.
 //
 // A refusal also answers the submissions that are at least as large and were waiting before its command
 // was sent, because their calls were in progress when the queue was full. Later ones have to ask, but it

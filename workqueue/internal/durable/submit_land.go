@@ -7,13 +7,13 @@ import (
 )
 
 // land frees the room of a flight, and gives its callers their part of r.
-func (d *Queue) land(f *flight, r *reply, part int) {
-	now := d.engine.now()
-	d.mu.Lock()
-	d.free(f, r.err == nil, now)
-	d.detach(f)
-	d.full.note(f, r, part, now)
-	d.mu.Unlock()
+func (b *submitter) land(f *flight, r *reply, part int) {
+	now := b.engine.now()
+	b.mu.Lock()
+	b.free(f, r.err == nil, now)
+	b.detach(f)
+	b.full.note(f, r, part, now)
+	b.mu.Unlock()
 
 	deliver(f.subs, r, part)
 }
@@ -22,53 +22,53 @@ func (d *Queue) land(f *flight, r *reply, part int) {
 // flights keep their room for as long as the command uses capacity. No sender waits for that.
 func (e *Engine) landLate(all []*flight, r *reply) {
 	for i, f := range all {
-		f.queue.mu.Lock()
-		f.queue.detach(f)
-		f.queue.mu.Unlock()
+		f.submitter.mu.Lock()
+		f.submitter.detach(f)
+		f.submitter.mu.Unlock()
 		deliver(f.subs, r, i)
 	}
 
 	e.goOrRun(func() {
 		answered := outcome.AwaitLate(e.Ctx, r.err)
 		for _, f := range all {
-			f.queue.freeLate(f, answered)
+			f.submitter.freeLate(f, answered)
 		}
 	})
 }
 
 // freeLate frees the room of a flight whose sender has moved on, and starts a sender for those who wait for it.
-func (d *Queue) freeLate(f *flight, answered bool) {
-	d.mu.Lock()
-	d.free(f, answered, d.engine.now())
-	start := d.outbox.Waiting() > 0 && d.sending < flights
+func (b *submitter) freeLate(f *flight, answered bool) {
+	b.mu.Lock()
+	b.free(f, answered, b.engine.now())
+	start := b.outbox.Waiting() > 0 && b.sending < flights
 	if start {
-		d.sending++
+		b.sending++
 	}
-	d.mu.Unlock()
+	b.mu.Unlock()
 
 	if start {
-		d.schedule()
+		b.schedule()
 	}
 }
 
 // free takes a flight out of the limits on what is in flight. If it was answered, the outbox learns from its
-// time. d.mu is held.
-func (d *Queue) free(f *flight, answered bool, now time.Duration) {
-	d.aloft, d.aloftBytes = d.aloft-f.tasks, d.aloftBytes-f.size
+// time. b.mu is held.
+func (b *submitter) free(f *flight, answered bool, now time.Duration) {
+	b.aloft, b.aloftBytes = b.aloft-f.tasks, b.aloftBytes-f.size
 	for _, s := range f.subs {
 		if answered {
-			d.outbox.Done(s.parcel, !s.left, now)
+			b.outbox.Done(s.parcel, !s.left, now)
 		} else {
-			d.outbox.Drop(s.parcel, now)
+			b.outbox.Drop(s.parcel, now)
 		}
 	}
 }
 
-// detach takes the submissions out of a flight whose outcome is about to be delivered. d.mu is held.
-func (d *Queue) detach(f *flight) {
+// detach takes the submissions out of a flight whose outcome is about to be delivered. b.mu is held.
+func (b *submitter) detach(f *flight) {
 	for _, s := range f.subs {
 		if s.left {
-			d.orphans.remove(s)
+			b.orphans.remove(s)
 		}
 		s.flight = nil
 	}

@@ -6,15 +6,15 @@ import (
 )
 
 // awaitOrphans waits until s cannot overtake an abandoned submission with one of its order keys. It
-// reports false if ctx has ended first. d.mu is held, except during the wait.
-func (d *Queue) awaitOrphans(ctx context.Context, s *submission) bool {
-	earlier := d.orphans.before(s)
+// reports false if ctx has ended first. b.mu is held, except during the wait.
+func (b *submitter) awaitOrphans(ctx context.Context, s *submission) bool {
+	earlier := b.orphans.before(s)
 	if len(earlier) == 0 {
 		return true
 	}
 
-	d.outside, d.outsize = d.outside+1, d.outsize+s.size
-	d.mu.Unlock()
+	b.outside, b.outsize = b.outside+1, b.outsize+s.size
+	b.mu.Unlock()
 	for _, o := range earlier {
 		select {
 		case <-o.done:
@@ -22,14 +22,14 @@ func (d *Queue) awaitOrphans(ctx context.Context, s *submission) bool {
 		}
 	}
 
-	d.mu.Lock()
-	d.outside, d.outsize = d.outside-1, d.outsize-s.size
+	b.mu.Lock()
+	b.outside, b.outsize = b.outside-1, b.outsize-s.size
 	return ctx.Err() == nil
 }
 
 // orphans holds the submissions that are still in flight although their callers have left, by order key.
 // Such a caller may submit the next task of that key, which must not overtake the first. Concurrent calls
-// have no order, so nothing else has to wait. Queue.mu guards it.
+// have no order, so nothing else has to wait. submitter.mu guards it.
 type orphans map[string][]*submission
 
 func (o *orphans) add(s *submission) {

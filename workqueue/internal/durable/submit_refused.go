@@ -23,28 +23,28 @@ func (f *flight) mayPartlySucceed(c command.Code) bool {
 const firstPieces = 64
 
 // sendSeparately has each submission of a flight judged by itself, in the time of one or two commits.
-func (d *Queue) sendSeparately(whole *flight) {
-	pieces := d.split(whole)
+func (b *submitter) sendSeparately(whole *flight) {
+	pieces := b.split(whole)
 	if whole.tooLarge && len(pieces) > firstPieces {
-		d.flyPieces(pieces[:firstPieces])
-		pieces = d.landRefused(pieces[firstPieces:])
+		b.flyPieces(pieces[:firstPieces])
+		pieces = b.landRefused(pieces[firstPieces:])
 	}
-	d.flyPieces(pieces)
+	b.flyPieces(pieces)
 }
 
 // split returns a flight for each submission of f. That includes those whose callers have left, because
 // their Retry must return the cluster's answer. But if f was given up, so are its pieces: its last caller
 // has been told that nothing was sent, or waits for its end.
-func (d *Queue) split(f *flight) (pieces []*flight) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (b *submitter) split(f *flight) (pieces []*flight) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 
 	abandoned := f.abandoned
 	if f.attempt != nil && f.attempt.wanted() {
 		abandoned = nil
 	}
 	for _, s := range f.subs {
-		piece := &flight{queue: d, entered: d.entered, abandoned: abandoned}
+		piece := &flight{submitter: b, entered: b.entered, abandoned: abandoned}
 		piece.add(s)
 		pieces = append(pieces, piece)
 	}
@@ -52,10 +52,10 @@ func (d *Queue) split(f *flight) (pieces []*flight) {
 }
 
 // landRefused ends the pieces that an earlier refusal answers, and returns the others.
-func (d *Queue) landRefused(pieces []*flight) (rest []*flight) {
-	d.mu.Lock()
-	full := d.full
-	d.mu.Unlock()
+func (b *submitter) landRefused(pieces []*flight) (rest []*flight) {
+	b.mu.Lock()
+	full := b.full
+	b.mu.Unlock()
 
 	for _, f := range pieces {
 		if !full.covers(f.subs[0]) {
@@ -63,13 +63,13 @@ func (d *Queue) landRefused(pieces []*flight) (rest []*flight) {
 			continue
 		}
 		f.entered = full.entered // the refusal is no newer for being repeated
-		d.land(f, full.reply, full.part)
+		b.land(f, full.reply, full.part)
 	}
 	return rest
 }
 
 // flyPieces sends pieces as the parts of batches, or as concurrent commands if the cluster takes no batches.
-func (d *Queue) flyPieces(pieces []*flight) {
+func (b *submitter) flyPieces(pieces []*flight) {
 	var levels [command.OperatorHeadroom + 1][]*flight // the headroom belongs to the whole command
 	size := 0
 	for _, f := range pieces {
@@ -78,7 +78,7 @@ func (d *Queue) flyPieces(pieces []*flight) {
 		size += f.size
 	}
 
-	e, parts := d.engine, 1
+	e, parts := b.engine, 1
 	if e.takesBatches() {
 		parts = command.MaxParts
 	}

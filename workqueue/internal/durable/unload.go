@@ -5,9 +5,9 @@ import "slices"
 // Unused reports whether this node has no submits, waiters, schedules, claims or settings in force at the queue.
 func (d *Queue) Unused() bool {
 	d.mu.Lock()
-	h, busy := d.hand, d.sending > 0 || d.outside > 0 || len(d.crons) > 0
+	h, scheduled := d.hand, len(d.crons) > 0
 	d.mu.Unlock()
-	return !busy && d.awaited.now() == nil && !d.declaresSettings() && (h == nil || h.unused())
+	return !scheduled && !d.submitter.busy() && d.awaited.now() == nil && !d.declaresSettings() && (h == nil || h.unused())
 }
 
 // declaresSettings reports whether settings of this process are in force, or are to be declared again.
