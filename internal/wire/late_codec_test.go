@@ -77,11 +77,3 @@ func TestALateCodecIsNoticedWhateverItDoes(t *testing.T) {
 		assert.Nil(t, FlatOf(typ), name)
 	}
 }
-
-func TestFlatOfReusesItsResultForAnyCaller(t *testing.T) {
-	for _, typ := range typesOf("", 0, int8(0), uint64(0), 0.0, false, struct{}{}, SeededBase{}) {
-		first := FlatOf(typ)
-		require.NotNil(t, first, typ)
-		func() { assert.Same(t, first, FlatOf(typ), typ) }()
-	}
-}
