@@ -2,18 +2,9 @@ package flow
 
 import "github.com/clatter-go/clatter/internal/command"
 
-// Holds returns the holds that an encoded command needs or ends. It returns none for a malformed
+// holdsOf returns the holds that a command needs or ends. It returns none for a malformed
 // command, which the cluster refuses.
-func Holds(encoded []byte) []command.HoldRef {
-	var cmd command.Cmd
-	if cmd.Decode(encoded) != nil {
-		return nil
-	}
-	return HoldsOf(&cmd)
-}
-
-// HoldsOf is [Holds] for a command that is not encoded.
-func HoldsOf(cmd *command.Cmd) (holds []command.HoldRef) {
+func holdsOf(cmd *command.Cmd) (holds []command.HoldRef) {
 	own := func(m command.Message, target *uint64) []command.HoldRef {
 		if command.Decode(cmd.Body, m) != nil {
 			return nil

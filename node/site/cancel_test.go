@@ -65,10 +65,10 @@ func TestAnAbandonedCallKeepsItsRoomOnlyIfTheGatewayWillEndIt(t *testing.T) {
 
 		l.ended(k, false)
 		if ends {
-			require.Equal(t, 1, l.backlog.writes.Parcels())
+			require.Equal(t, 1, l.backlog.Gate(flow.Writes).Parcels())
 			require.NoError(t, new(client).receive(l, cancelled(1, false)))
 		}
-		require.Zero(t, l.backlog.writes.Parcels())
+		require.Zero(t, l.backlog.Gate(flow.Writes).Parcels())
 		require.Empty(t, l.backlog.abandoned)
 	}
 }

@@ -25,12 +25,12 @@ func (c *Client) abandon(k *call) {
 
 	switch {
 	case k.inFlight() && k.link == nil: // it was refused, and waited for another try
-		gateOf(c, k).Drop(k.parcel, now)
+		c.gates.Gate(k.gate()).Drop(k.parcel, now)
 		c.admit(now)
 	case k.inFlight():
 		c.abandoned[k.id] = k
 		if k.stage.Load() == left {
-			gateOf(c, k).Abandon(k.since, now)
+			c.gates.Gate(k.gate()).Abandon(k.since, now)
 			k.awaited = outcome.ExpectLate(k.err)
 		}
 	case k.signer != nil && k.link != nil && k.stage.Load() == left: // a release, which takes no room
@@ -54,7 +54,7 @@ func (c *Client) settleAbandoned(l link, r *protocol.Reply, now time.Duration) {
 
 	if r.Verdict != protocol.Answered {
 		if k.inFlight() {
-			gateOf(c, k).Drop(k.parcel, now)
+			c.gates.Gate(k.gate()).Drop(k.parcel, now)
 		}
 		return
 	}
@@ -94,7 +94,7 @@ func (c *Client) retry(ctx context.Context, k *call) (command.Result, error) {
 	// can never end as if nothing had happened. Urgent, because a refusal for lack of room would say
 	// so, and the error has its bytes in memory anyway.
 	again := &call{
-		cmd: callctx.Resent(ctx, k.cmd), size: k.size, issued: k.issued, op: k.op, session: k.session, line: k.line, prompt: k.prompt,
+		cmd: callctx.Resent(ctx, k.cmd), size: k.size, issued: k.issued, op: k.op, line: k.line, prompt: k.prompt,
 		first: k, urgent: true, unsure: true, done: make(chan struct{}),
 	}
 	r, err := c.send(ctx, again)

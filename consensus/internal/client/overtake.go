@@ -1,8 +1,6 @@
 package client
 
 import (
-	"math"
-	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -52,7 +50,7 @@ func (c *Client) review(l link) {
 // promote moves the calls that may overtake to the express lane, in their order. c.mu is held.
 func (c *Client) promote(l link) {
 	var batch []*call
-	var writes *precedence
+	var writes *flow.Precedence
 	for _, k := range c.calls {
 		if k.link != l || k.express || !k.prompt || (k.held != nil && !k.releases()) {
 			continue
@@ -60,7 +58,7 @@ func (c *Client) promote(l link) {
 		if k.releases() && writes == nil {
 			writes = c.precedence()
 		}
-		if k.releases() && writes.precede(k) {
+		if k.releases() && writes.Precedes(k.id, k.subject()) {
 			continue
 		}
 		k.express = true
@@ -85,7 +83,7 @@ func (c *Client) overtakes(k *call) bool {
 	if !c.congested || !k.prompt {
 		return false
 	}
-	return !k.releases() || (len(c.calls)+len(c.abandoned) <= maxSearched && !c.precedence().precede(k))
+	return !k.releases() || (len(c.calls)+len(c.abandoned) <= maxSearched && !c.precedence().Precedes(k.id, k.subject()))
 }
 
 func (k *call) releases() bool { return flow.Releases(k.op) }
@@ -97,24 +95,18 @@ func promptQuery(q *command.Query) bool {
 		(q.Kind == command.QueryKey && q.Name == "")
 }
 
-// precedence describes the unanswered writes that releases must not overtake, each kind by its
-// lowest call ID.
-type precedence struct {
-	// all precedes every release: its caller has stopped waiting and may have gone on to unlock, so
-	// it must not be applied under the next holder.
-	all    uint64
-	scopes map[flow.Scope]uint64 // that need the scope
-}
-
-// precedence looks through all calls. c.mu is held.
-func (c *Client) precedence() *precedence {
+// precedence returns the unanswered writes, which releases may have to stay behind. A write whose caller has
+// stopped waiting precedes all of them: that caller may have gone on to unlock, and the write must not be applied
+// under the next holder. c.mu is held.
+func (c *Client) precedence() *flow.Precedence {
+	p := flow.NewPrecedence()
 	if c.strays {
-		return &precedence{}
+		p.AddBeforeAll(0)
+		return p
 	}
-	p := &precedence{all: math.MaxUint64, scopes: map[flow.Scope]uint64{}}
 	for id, k := range c.abandoned {
 		if k.stray() {
-			p.all = min(p.all, id)
+			p.AddBeforeAll(id)
 		}
 	}
 	for id, k := range c.calls {
@@ -123,36 +115,12 @@ func (c *Client) precedence() *precedence {
 		}
 		// Unlock ends the hold's context and sends the release before such a caller has woken up.
 		if k.first != nil || k.ctx.Err() != nil {
-			p.all = min(p.all, id)
+			p.AddBeforeAll(id)
 		}
-		if slices.Contains(k.holds(), command.HoldRef{}) { // a guard that has only a token
-			p.all = min(p.all, id)
-		}
-		for scope := range flow.Needs(k.session, k.holds()) {
-			if old, ok := p.scopes[scope]; !ok || id < old {
-				p.scopes[scope] = id
-			}
-		}
+		p.Add(id, k.subject())
 	}
 	return p
 }
 
-// precede reports whether an earlier write must be applied before the release k.
-func (p *precedence) precede(k *call) bool {
-	id, ok := p.scopes[flow.Ends(k.session, k.holds())]
-	return p.all < k.id || (ok && id < k.id)
-}
-
-// holds returns the holds that a command needs or ends. It decodes the command on first use,
-// because only a congested link asks. Client.mu is held.
-func (k *call) holds() []command.HoldRef {
-	switch {
-	case k.decoded:
-	case k.cmd == nil:
-		k.named = flow.HoldsOf(&k.unsigned)
-	default:
-		k.named = flow.Holds(k.cmd)
-	}
-	k.decoded = true
-	return k.named
-}
+// subject returns what a command needs or ends. Client.mu is held.
+func (k *call) subject() *flow.Subject { return k.named.Of(&k.unsigned, k.cmd) }
