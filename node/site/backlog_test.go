@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -127,7 +128,7 @@ func TestWritesToASiteRecoverFromALostQuorumWhileTheyKeepArriving(t *testing.T) 
 		})
 		time.AfterFunc(4*time.Second, nyc.Heal)
 
-		const rate, recovered = 300, 10
+		const rate, recovered = 1000, 15
 		errs := make([]error, rate*(recovered+1))
 		var wg sync.WaitGroup
 		for i := range errs {
@@ -136,6 +137,11 @@ func TestWritesToASiteRecoverFromALostQuorumWhileTheyKeepArriving(t *testing.T) 
 		}
 		wg.Wait()
 		require.NoError(t, cmp.Or(errs[rate*recovered:]...))
+
+		// A gate that learns nothing from abandoned calls serves nobody in these seconds.
+		early := errs[5*rate : 8*rate]
+		served := slices.DeleteFunc(slices.Clone(early), func(err error) bool { return err != nil })
+		require.Greater(t, len(served), len(early)/10)
 	})
 }
 
