@@ -21,11 +21,6 @@ linters:
     nolintlint:
       require-explanation: true
       require-specific: true
-  exclusions:
-    rules:
-      # Released wiring is deprecated for applications. This project's own packages still use it.
-      - linters: [staticcheck]
-        text: 'SA1019: .* This is internal wiring\.'
 
 issues:
   max-issues-per-linter: 0

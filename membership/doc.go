@@ -2,7 +2,8 @@
 // them by gossip and tells of every change in one ordered stream.
 //
 // Applications use [Member], [State], [Event] and [Kind], which node.Node reports, and
-// [Discoverer] for node.Config. The other names are wiring for package node and for tools.
+// [Discoverer] for node.Config. The gossip is a layer under package node: only what its Examples show is
+// promised, and its other names may change in any release.
 //
 // It runs SWIM with the Lifeguard extensions (Das, Gupta, Motivala 2002; Dadgar,
 // Phillips, Currey 2018) as built by hashicorp/memberlist, over the datagrams and

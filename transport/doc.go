@@ -3,7 +3,8 @@
 // the same datagrams where UDP is blocked.
 //
 // Applications need no name of this package: they configure the transport through
-// node.Config, and [Config] describes those fields. The rest is wiring for package node.
+// node.Config, and [Config] describes those fields. It is a layer under package node: only what its
+// Examples show is promised, and the other names may change in any release.
 //
 // It is made from quic-go, TLS identities derived from the cluster secret, and
 // sealed datagrams that are split off below quic-go by their first byte. It knows

@@ -28,7 +28,7 @@
 //
 // A [Queue] is safe for concurrent use, and a [Task] belongs to its handler. Handlers run on the
 // goroutines of their Handle call. Package [queuetype] documents the fields of [Result], [Stats] and
-// the other data types. The deprecated names connect this package to package node, and keep working.
+// the other data types.
 //
 // # Durable and volatile queues
 //

@@ -32,8 +32,7 @@
 //     [KV.Touch] extends it, and [KeepTTL] keeps it during a write.
 //   - [KV.Watch] and [KV.WatchKey] report changes, and [KV.View] keeps a local copy of a prefix current.
 //
-// A [KV] is safe for concurrent use, and a [Tx] belongs to its function. The deprecated names are
-// wiring for packages that build on the store, and keep working.
+// A [KV] is safe for concurrent use, and a [Tx] belongs to its function.
 //
 // # Order
 //

@@ -16,19 +16,29 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/api.txt")
 
-// A released name can never be removed, so each new one must be a decision. An alias or an embedded field
+// layers are public only because node cannot import another folder's internal packages. Their documented names
+// are added to api.txt by hand, and the others may change freely.
+const layers = "consensus/engine membership transport"
+
+// A documented name is a promise, so each new one must be a decision. An alias or an embedded field
 // can also publish a field or method of an internal type by accident. This test catches additions;
 // package upgradetest catches changes that break the programs of a release.
 func TestTheExportedAPIIsTheListedOne(t *testing.T) {
 	testsize.Medium(t)
 	const golden = "testdata/api.txt"
-	got := exported(t).list()
-	if *update {
-		require.NoError(t, os.WriteFile(golden, []byte(strings.Join(got, "")), 0o644))
-	}
 	text, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	want := slices.Sorted(strings.Lines(string(text)))
+
+	got := slices.DeleteFunc(exported(t).list(), func(line string) bool {
+		name, _, _ := strings.Cut(line, " ")
+		pkg, _, _ := strings.Cut(name, ".")
+		return matches(pkg, layers) && !strings.Contains("\n"+string(text), "\n"+name+" ")
+	})
+	if *update {
+		require.NoError(t, os.WriteFile(golden, []byte(strings.Join(got, "")), 0o644))
+		return
+	}
 	if added, removed := missingFrom(want, got), missingFrom(got, want); added+removed != "" {
 		t.Errorf("the exported API differs from %s. If users need the change, run go test ./internal/test/tidy -update\nnot listed:\n%s\nlisted, but not exported:\n%s", golden, added, removed)
 	}
@@ -56,9 +66,6 @@ func (a *api) list() (lines []string) {
 	}
 	for _, e := range a.names {
 		add(e.name, e.object)
-		if target := declared(e.object.Type()); target != nil && target != e.object && inReference(target) {
-			continue // the members are listed with the type that this alias names
-		}
 		for _, member := range e.members {
 			add(e.name+"."+member.Name(), member)
 		}
@@ -67,10 +74,19 @@ func (a *api) list() (lines []string) {
 	return slices.Compact(lines)
 }
 
+func TestNoNameIsDeprecated(t *testing.T) {
+	testsize.Medium(t)
+	for pos, d := range exported(t).declarations {
+		if at := positions.Position(pos); !strings.HasSuffix(at.Filename, ".pb.go") {
+			assert.False(t, d.deprecated(), "%s: remove the name with an upgrade step, or hide it if it is wiring", at)
+		}
+	}
+}
+
 // The reference shows neither the fields nor the methods behind an alias of an internal type.
 func TestTheReferenceShowsTheFieldsAndMethodsOfEveryErrorType(t *testing.T) {
 	testsize.Medium(t)
-	const advice = "declare it in a public package, such as consensus/outcome"
+	const advice = "declare it in a public package"
 	checked := 0
 	for _, e := range exported(t).names {
 		if !slices.ContainsFunc(e.members, isErrorMethod) {

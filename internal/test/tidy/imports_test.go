@@ -10,15 +10,27 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// The two wings of docs/design/architecture.md: what programs call, and what runs the cluster.
+const (
+	userWing = "consensus/barrier consensus/bft consensus/counter consensus/election consensus/kv consensus/limit consensus/lock consensus/once " +
+		"consensus/session consensus/synclock consensus/twophase consensus/internal/hold consensus/internal/record internal/lease/... " +
+		"workqueue workqueue/cron workqueue/internal/... workqueue/outbox workqueue/progress workqueue/saga"
+	clusterWing = "consensus/engine consensus/internal/bootstrap consensus/internal/client consensus/internal/config " +
+		"consensus/internal/core/... consensus/internal/protocol consensus/internal/voter transport/..."
+)
+
 // forbidden lists the directions in which packages must not depend on each other, directly or through
 // others. A pattern is a package, or a tree if it ends in "/...". Every other import is allowed.
 var forbidden = []struct{ from, to, reason string }{
-	{"internal/...", "node/... membership workqueue/... consensus", "shared code lies below its users"},
+	{"internal/...", "node/... membership workqueue/... consensus/engine consensus/internal/voter", "shared code lies below its users"},
+	{"consensus internal/lease/... internal/outcome/...", "consensus/internal/... consensus/session", "the errors and the sessions lie below the primitives"},
+	{userWing, clusterWing + " membership", "only node knows both wings"},
+	{"workqueue/shard", "consensus/engine consensus/internal/voter consensus/internal/client", "it uses only the types of membership"},
+	{clusterWing + " membership", userWing, "only node knows both wings"},
 	{"transport/...", "membership consensus/... workqueue/... node/...", "the transport is usable alone"},
 	{"membership", "consensus/... workqueue/... node/...", "membership is usable without Raft"},
 	{"consensus/...", "membership workqueue/... node/...", "node connects the layers through interfaces"},
 	{"workqueue/...", "node/...", "node connects the layers through interfaces"},
-	{"workqueue", "membership", "node connects the layers through interfaces"},
 	{
 		"node",
 		"node/api/... node/ui node/site node/service/... node/nodetest/... internal/history consensus/bft/... consensus/twophase workqueue/saga workqueue/outbox workqueue/shard",
@@ -105,7 +117,7 @@ func TestNothingThatShipsImportsTestCode(t *testing.T) {
 
 func TestOnlyPackagesThatKeepOrReadAStateImportTheStateMachine(t *testing.T) {
 	const allowed = "internal/machine/... internal/localstate internal/test/... consensus/internal/core/... consensus/internal/voter " +
-		"consensus/internal/engine consensus/bft/internal/app node node/internal/archive node/internal/backupfile node/internal/stuck"
+		"consensus/engine consensus/bft/internal/app node node/internal/archive node/internal/backupfile node/internal/stuck"
 	files, _ := tree(t)
 	for _, f := range files {
 		if !f.test && slices.Contains(f.imports(), module+"internal/machine") {

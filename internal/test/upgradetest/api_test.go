@@ -61,17 +61,30 @@ func (b *build) modules(t *testing.T) (dirs []string) {
 // unpublished matches the paths that users cannot import.
 var unpublished = regexp.MustCompile(`(^|/)(internal|cmd|testdata|robfigtest)(/|$)`)
 
+// redeclared matches the types whose declaration has changed since the release, as from an alias to a struct. Their
+// fields and methods are still compared.
+var redeclared = regexp.MustCompile(`^(consensus\.(Blocker|\w+Error)|consensus/session\.(EndedError|ID|Option|Session)|\S+/(outbox|saga|twophase)\.Host)$`)
+
 // A test in package tidy holds each build's api.txt to its source.
 func TestTheDocumentedNamesOfThePreviousReleaseRemain(t *testing.T) {
 	t.Parallel()
 	lines := func(path string) []string { return strings.Split(strings.TrimSpace(string(readFile(t, path))), "\n") }
-	names := func(b *build) []string { return lines(filepath.Join(b.dir, "internal/test/tidy/testdata/api.txt")) }
+	names := func(b *build) []string {
+		facts := lines(filepath.Join(b.dir, "internal/test/tidy/testdata/api.txt"))
+		for i, fact := range facts {
+			if name, _, isType := strings.Cut(fact, " type "); isType && redeclared.MatchString(name) {
+				facts[i] = name + " type"
+			}
+		}
+		return facts
+	}
 	mayGo := lines("testdata/undocumented.txt")
 
 	everyRecentRelease(t, func(t *testing.T, r *build) {
 		promised := slices.DeleteFunc(names(r), func(fact string) bool {
 			name, _, _ := strings.Cut(fact, " ")
-			return slices.Contains(mayGo, name)
+			pkg, _, _ := strings.Cut(name, ".")
+			return slices.Contains(mayGo, name) || slices.Contains(mayGo, pkg)
 		})
 		requireKept(t, promised, names(checkout), "node.Start func", "node.Config.Dir ", "node.Node.Ready ")
 	})

@@ -90,7 +90,7 @@ func (f *faults) leave() bool {
 	return true
 }
 
-// depart waits until the autopilot has taken the vote, as consensus.Engine.Leave does. Who finds
+// depart waits until the autopilot has taken the vote, as engine.Engine.Leave does. Who finds
 // nobody to take it stays; who has given it away is free to go for ever.
 func (n *node) depart(patience int) {
 	f := &n.w.faults

@@ -25,7 +25,7 @@ var withoutRow = map[string]string{
 	"consensus/certmagicclatter": "a nested module, which this one cannot import; it uses the rows keys and locks",
 	"consensus/gocronclatter":    "a nested module, which this one cannot import; it uses the rows locks and elections",
 	"consensus/observe":          "it only declares the types of hooks",
-	"consensus/outcome":          "it only declares the types of errors",
+	"consensus/engine":           "a layer under every row",
 	"consensus/synclock":         "it wraps Mutex.Lock and Hold.Unlock of the row locks",
 	"node/backup/s3backup":       "a nested module, which this one cannot import; it is a store for the row backups",
 	"node/nodetest":              "a test tool",

@@ -1,0 +1,13 @@
+//go:build upgrade && !release1 && !release2 && !release3 && !release4 && !release5 && !release6 && !release7 && !release8
+
+package main
+
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/seam/hidden"
+)
+
+// send gives the cluster a command that no public call makes.
+func (d *dataset) send(cmd command.Cmd) (command.Result, error) {
+	return hidden.Of(d.Node).Client.Do(d.ctx, cmd, nil)
+}
