@@ -1,7 +1,10 @@
 package consensus
 
 import (
+	"fmt"
+
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
 )
 
@@ -9,11 +12,15 @@ import (
 // unless that is still current. It is opaque: take it from Guarded.
 type Guard struct{ hiddenGuard }
 
+// Format prints the name and the token, whatever the verb, and so keeps the secret of the session out of logs.
+func (g Guard) Format(w fmt.State, _ rune) {
+	hold := hidden.Of(&g.hiddenGuard).Hold
+	_, _ = fmt.Fprintf(w, "guard of %s with token %d", display.Quote(hold.Name), hold.Token)
+}
+
 type hiddenGuard = hidden.Field[guard]
 
-var _ hiddenGuard // the linter does not see its use in another package
-
-// guard is written and read only by package lease.
+// guard is filled in by package lease.
 type guard struct {
 	Hold    command.Guard
 	Session any // a *lease.Session, whose package imports this one

@@ -238,8 +238,10 @@ func mismatch(doc []byte, t reflect.Type, refusal error) error {
 		kind = "value"
 	}
 	where := ""
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](refusal); ok && wrong.Field != "" {
-		where = " at " + quoteKey(wrong.Field)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](refusal); ok {
+		if path := FieldPath(t, wrong.Field); path != "" {
+			where = " at " + quoteKey(path)
+		}
 	}
 	return fmt.Errorf("this %s is not a valid %v%s: %w", kind, t, where, ErrMalformed)
 }
