@@ -74,7 +74,7 @@ func TestWhatWaitsToBeSubmittedIsBoundedInBytes(t *testing.T) {
 		require.EqualValues(t, 100-64-wantFlights, full.Load())
 		cancel()
 		wg.Wait()
-		require.Zero(t, held(nodes[0], "jobs", "outsize"))
+		require.Zero(t, held(nodes[0], "jobs", "submitter", "outsize"))
 		w.set(func() { w.noQuorum = false })
 		_, err = q.Submit(t.Context(), make([]byte, 1<<20-100))
 		require.NoError(t, err)
