@@ -79,13 +79,13 @@ func (t *Transport) checkNotOlder(l *link) error {
 	_, own := t.Versions()
 	level, oldest := int(l.versions.newest), version.OldestFor(own)
 	if level >= oldest {
-		t.lastRefusal.forgetOlderPeer(l.peer)
+		t.forgetOlderPeer(l.peer)
 		return nil
 	}
 
 	older := &olderPeerError{peer: l.peer, level: level, oldest: oldest, met: time.Now()}
 	if !l.client {
-		t.lastRefusal.noteOlderPeer(older)
+		t.noteOlderPeer(older)
 	}
 	if t.firstWarning(older.Error()) {
 		t.log.Error("a node of an older release is refused", "err", older)

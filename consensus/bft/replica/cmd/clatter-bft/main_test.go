@@ -125,7 +125,7 @@ func TestMistypedInputGetsAClearErrorAndChangesNothing(t *testing.T) {
 		{"run --charter @r1.key --key @charter --dir @new", 1, "invalid charter"},
 		{"run --charter @charter --key @alice.key --dir @new", 1, "not that of a replica"},
 		{"run --charter @charter --key @r1.key --dir @", 1, "needs an empty directory"},
-		{"run --charter @charter --key @r1.key --dir @new --timeout 200", 2, "missing unit"},
+		{"run --charter @charter --key @r1.key --dir @new --timeout 200", 2, "must be a duration like"},
 		{"run --charter @charter --key @r1.key --dir @new --timeout -1s", 1, "between 10ms and 1m"},
 		{"run --charter @charter --key @r1.key --dir @new --listen 7400", 1, "--listen"},
 		{"approve --charter @charter --key @alice.key --out @new @next", 1, "not the key of a replica"},

@@ -103,7 +103,10 @@ func TestStoredDocumentsKeepTheirMeaning(t *testing.T) {
 			for form, b := range map[string][]byte{"text": text, "converted": old.Converted(text)} {
 				count++
 				want, got := reading(old.UnmarshalPayload, b, v.Type()), reading(wire.UnmarshalPayload, b, v.Type())
-				if repaired := want == refused && b[0] != text[0] && doc[0] == '"'; want != got && !repaired { // a string for a pointer
+				repaired := b[0] != text[0] && doc[0] == '"' // a string for a pointer
+				// Built with Go 1.27, the release refuses a quoted value for UnmarshalJSON that it read as it was released.
+				quoted := strings.Contains(v.Type().String(), `cents "json:\",string`)
+				if want != got && (want != refused || (!repaired && !quoted)) {
 					t.Errorf("%s\n%s %s\n was %s\n  is %s", about, form, doc, want, got)
 				}
 			}
