@@ -100,3 +100,23 @@ func TestForgetRefusesBadArguments(t *testing.T) {
 		}
 	})
 }
+
+func TestTheRoleThatStoresResponsesMayForgetThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.New(t, 2, nodetest.Configure(func(i int, c *node.Config) {
+			c.Join, c.Expect, c.NonVoter = c.Join[:1], 1-i, i > 0
+			c.Authorize = node.Policy{
+				{Nodes: []string{"n0"}, Vote: true},
+				{Nodes: []string{"n1"}, Write: []string{"billing/"}, Kinds: []node.Kind{node.KindOnce}},
+			}
+		})).Node(1)
+		prefix := once.KeyPrefix("billing/")
+		require.True(t, accounts(t, n, 1, prefix)("ada", 0))
+
+		_, err := once.Forget(t.Context(), n, "ada")
+		require.ErrorIs(t, err, consensus.ErrDenied)
+		deleted, err := once.Forget(t.Context(), n, "ada", prefix)
+		require.NoError(t, err)
+		require.Equal(t, 1, deleted)
+	})
+}
