@@ -2,14 +2,15 @@ package workqueue
 
 // FairKey puts the task in a group, such as a tenant, that takes turns with the other groups of the
 // queue: of the ready tasks of one [Priority], each key gets one start per round. The tasks without
-// a key count as one group. [Config].ConcurrencyPerKey limits how many tasks of a key run at once.
+// a key count as one group. [Config] can limit the concurrency, the rate and the backlog of each key, and
+// [Queue.OverrideKey], [Queue.PauseKey] and [Queue.DeleteKey] act on one.
 //
 // Each priority and each hard [Affinity] has its own round, so a start in one costs a key no turn in another. A key
 // uses its turn when a node claims its task. If the node hands the task back unstarted, for example because the
 // assignment was lost in a change of leader, the key waits for the next round. A task that has lost its worker goes
 // out of turn.
 //
-// ConcurrencyPerKey does not limit tasks without a key, and a key at its limit delays no other. All keys share MaxReady.
+// Those limits do not apply to tasks without a key, and a key at its limit delays no other. All keys share MaxReady.
 //
 // Durable queues only.
 func FairKey(key string) TaskOption {

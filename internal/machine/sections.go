@@ -49,6 +49,7 @@ func (m *Machine) sections() []section {
 		{19, version.Second, m.locks.Reserved.Fields},
 		{15, version.Second, m.tasks.DeclarationFields},
 		{16, version.Second, m.tasks.TurnFields},
+		{17, version.KeyLimits, m.tasks.ThrottleFields},
 		{33, version.Second, m.tasks.CorrectionFields},
 		{150, version.Third, m.floorFields},
 		{166, version.Fifth, m.onceKeys.Requests.Fields},

@@ -10,8 +10,8 @@ import (
 var (
 	// ErrDuplicate reports that the unique key is taken; the id returned with it is that of the task that has it.
 	ErrDuplicate = errors.New("duplicate task")
-	// ErrFull reports that a queue has reached MaxReady, or that another bound of the
-	// queues is reached: the text says which; nothing was submitted.
+	// ErrFull reports that a queue has reached MaxReady or a fair key its MaxReadyPerKey, or that another
+	// bound of the queues is reached: the text says which; nothing was submitted.
 	ErrFull = errors.New("queue is full")
 	// ErrNotFound reports a task that nobody knows: it never was, its retention has
 	// passed, or the node that kept it is gone.

@@ -20,14 +20,14 @@ const (
 	WaitCommit         WaitReason = "commit"          // the two-phase commit that submitted it is not complete
 	WaitDelay          WaitReason = "delay"           // Until: the end of its Delay, At or Snooze
 	WaitRetry          WaitReason = "retry"           // Until: its next attempt
-	WaitPaused         WaitReason = "paused"          // the queue is paused
+	WaitPaused         WaitReason = "paused"          // the queue is paused; or Key, until Until unless that is zero
 	WaitAffinity       WaitReason = "affinity"        // Labels: no worker has them all
 	WaitUndecodable    WaitReason = "undecodable"     // no worker can decode its payload; TaskInfo.Err says why
 	WaitNoWorker       WaitReason = "no_worker"       // no node works at the queue
 	WaitKeyConcurrency WaitReason = "key_concurrency" // Key: its FairKey; Limit: ConcurrencyPerKey
 	WaitConcurrency    WaitReason = "concurrency"     // Limit: Concurrency
 	WaitRestore        WaitReason = "restore"         // Until: the leases from before a restore have ended
-	WaitRate           WaitReason = "rate"            // Until: the queue may start its next task
+	WaitRate           WaitReason = "rate"            // Until: the queue, or Key if that is set, may start its next task
 	WaitSuspect        WaitReason = "suspect"         // it may have crashed its workers; if Until is set, it is dead then unless one returns
 	WaitBusy           WaitReason = "busy"            // the workers that could run it are busy
 )

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -64,11 +65,9 @@ var describers = [256]func(body []byte) Record{
 		if m.Set&command.SetMaxRunning != 0 {
 			r.Details = append(r.Details, "concurrency", m.MaxRunning)
 		}
-		if m.Set&command.SetMaxPerKey != 0 {
-			r.Details = append(r.Details, "key_concurrency", m.MaxPerKey)
-		}
-		return r
+		return withKeyLimits(r, &command.KeyOverride{Set: m.Set, MaxRunning: m.MaxPerKey, PerKeySettings: m.PerKey})
 	}),
+	command.OpControlKey: decoding(controlKey),
 	command.OpSweep: decoding(func(m *command.Sweep) Record {
 		if m.Purge {
 			return only(m.From == 0 && (!ofSaga(m.Queue) || len(m.Filter.IDs) != 1), record("purge tasks", m.Queue))
@@ -105,6 +104,33 @@ var (
 		command.CronRun:    "run schedule now",
 	}
 )
+
+func controlKey(m *command.ControlKey) Record {
+	switch m.Action {
+	case command.KeyActionOverride:
+		return withKeyLimits(routine("set key limits", m.Queue, "key", m.Key), &m.Override)
+	case command.KeyActionPause:
+		return routine("pause key", m.Queue, "key", m.Key, "for", time.Duration(min(m.For, math.MaxInt64)))
+	case command.KeyActionResume:
+		return routine("resume key", m.Queue, "key", m.Key)
+	default:
+		return only(m.UpTo == 0, record("delete key", m.Queue, "key", m.Key))
+	}
+}
+
+// withKeyLimits adds the limits for each key that o sets.
+func withKeyLimits(r Record, o *command.KeyOverride) Record {
+	if o.Set&command.SetMaxPerKey != 0 {
+		r.Details = append(r.Details, "key_concurrency", o.MaxRunning)
+	}
+	if o.Set&command.SetKeyRate != 0 {
+		r.Details = append(r.Details, "key_rate", o.Starts, "key_per", time.Duration(o.Per))
+	}
+	if o.Set&command.SetMaxReadyPerKey != 0 {
+		r.Details = append(r.Details, "key_max_ready", o.MaxReady)
+	}
+	return r
+}
 
 func decoding[M any, P interface {
 	*M

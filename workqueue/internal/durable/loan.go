@@ -261,5 +261,5 @@ func (h *hand) repaid(l *loan, said *command.End) {
 		l.tell()
 	}
 	c.addProgress(&end)
-	h.report(end)
+	h.reportClosed(c, end)
 }

@@ -38,7 +38,7 @@ func (u *fullness) note(f *flight, r *reply, part int, now time.Duration) {
 	if !u.recent(now) {
 		u.window = leastFullWindow
 	}
-	if r.err != nil {
+	if r.err != nil || atKeyCap(r.results[part]) { // a full key says nothing about the others
 		return
 	}
 	if r.results[part].Code != command.Full {

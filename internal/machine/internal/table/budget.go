@@ -9,7 +9,8 @@ const (
 	WorkKeyTimers
 	WorkAlarms
 	WorkWindows
-	WorkQueues // that wait for their next start
+	WorkQueues   // that wait for their next start
+	WorkFairKeys // whose rate or pause has ended
 	WorkBuckets
 	WorkEnding   // sessions that end
 	WorkCleanup  // sessions that have ended

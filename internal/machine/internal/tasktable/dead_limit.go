@@ -76,10 +76,15 @@ func (t *Table) hasTooManyDead(q *queue) bool {
 	return q.deadLetters() > t.limit.Dead
 }
 
-// deadAdvice is appended to a refusal to which the queue's dead letters contribute.
+// deadAdvice is appended to a refusal to which the queue's dead letters contribute. It names the fair key that has
+// the most.
 func (q *queue) deadAdvice() string {
-	return fmt.Sprintf(`; dead tasks count too, and queue "%s" has %d: free them with 'clatter tasks redrive QUEUE --all' or 'clatter tasks purge QUEUE --all'`,
-		q.settings.Queue, q.shares[letterPool].tasks)
+	ofKey := ""
+	if h, _ := q.largestHolder(letterPool, byWeight); h != nil {
+		ofKey = fmt.Sprintf(`, %d of them of fair key "%s"`, h.size[byTasks], h.account.key)
+	}
+	return fmt.Sprintf(`; dead tasks count too, and queue "%s" has %d%s: free them with 'clatter tasks redrive QUEUE --all' or 'clatter tasks purge QUEUE --all'`,
+		q.settings.Queue, q.shares[letterPool].tasks, ofKey)
 }
 
 // DeadAdvice is appended to a refusal at a limit on the bytes of all queues. It names the queue with the most dead

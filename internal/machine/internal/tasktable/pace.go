@@ -12,25 +12,34 @@ import (
 // when the next start would be as the average demands, and how much earlier it may be is
 // the burst. So one number is the whole state, and no start is ever forgotten.
 
-// nextStart returns the cluster time from which the next task may be started; what has
-// passed is now.
-func (q *queue) nextStart() uint64 {
-	over, early := bits.Mul64(q.settings.Every, max(q.settings.Burst, 1)-1)
+// rate is the pace of a queue or of a fair key. An every of 0 is no limit.
+type rate struct{ every, burst uint64 }
+
+func rateOf(s *command.QueueSettings) rate { return rate{s.Every, s.Burst} }
+
+// nextStart returns the time from which the next task may be started; 0 is at once.
+func (r rate) nextStart(onTime uint64) uint64 {
+	over, early := bits.Mul64(r.every, max(r.burst, 1)-1)
 	if over > 0 { // the burst is longer than time
 		early = 1<<64 - 1
 	}
-	if q.settings.Every == 0 || q.onTime <= early {
-		return q.still
+	if r.every == 0 || onTime <= early {
+		return 0
 	}
-	return max(q.still, q.onTime-early)
+	return onTime - early
 }
 
-// refundStart gives back the start that a claim has taken, if e shows that no handler has used it. The
-// claim could have started just now, so its replacement adds no burst. A claim that ends with its session
-// stays counted, because it may have started.
-func (t *Table) refundStart(q *queue, e *command.End) {
+// nextStart returns the cluster time from which the next task may be started; what has
+// passed is now.
+func (q *queue) nextStart() uint64 { return max(q.still, rateOf(&q.settings).nextStart(q.onTime)) }
+
+// refundStart gives back the start that a claim has taken from its queue and key, if e shows that no handler has
+// used it. The claim could have started just now, so its replacement adds no burst. A claim that ends with its
+// session stays counted, because it may have started.
+func (t *Table) refundStart(a *table.Step, x *task, e *command.End) {
 	if t.fifth() && (e.How == command.EndTransfer || e.How == command.EndRelease && e.Unstarted) {
-		q.onTime -= min(q.onTime, q.settings.Every)
+		x.queue.onTime -= min(x.queue.onTime, x.queue.settings.Every)
+		t.refundKey(a, x)
 	}
 }
 
@@ -42,27 +51,28 @@ func (q *queue) repace(clock uint64) {
 	}
 }
 
-// carryStarts follows a change of the pace, from version 4 on. The starts that were allowed at once
-// under the earlier settings still are, up to the new burst, and no more. Without an earlier pace
-// the whole burst is allowed.
+// carryStarts follows a change of the pace, from version 4 on.
 func (q *queue) carryStarts(before *command.QueueSettings, clock uint64) {
-	now := &q.settings
-	if before.Every == now.Every && before.Burst == now.Burst {
-		return
+	if r := rateOf(&q.settings); r != rateOf(before) {
+		q.onTime = r.carry(rateOf(before), q.onTime, clock)
 	}
-	oldOver, oldSpan := bits.Mul64(before.Every, max(before.Burst, 1))
-	newOver, newSpan := bits.Mul64(now.Every, max(now.Burst, 1))
-	if before.Every == 0 || oldOver > 0 || newOver > 0 {
-		q.onTime = min(q.onTime, clock)
-		return
+}
+
+// carry converts onTime from an earlier rate. The starts that were allowed at once under that one still are, up to
+// the new burst, and no more. Without an earlier limit the whole burst is allowed.
+func (r rate) carry(before rate, onTime, now uint64) uint64 {
+	oldOver, oldSpan := bits.Mul64(before.every, max(before.burst, 1))
+	newOver, newSpan := bits.Mul64(r.every, max(r.burst, 1))
+	if before.every == 0 || oldOver > 0 || newOver > 0 {
+		return min(onTime, now)
 	}
-	credit := oldSpan - min(oldSpan, q.onTime-min(q.onTime, clock))
-	if hi, lo := bits.Mul64(credit, now.Every); hi < before.Every {
-		credit, _ = bits.Div64(hi, lo, before.Every)
+	credit := oldSpan - min(oldSpan, onTime-min(onTime, now))
+	if hi, lo := bits.Mul64(credit, r.every); hi < before.every {
+		credit, _ = bits.Div64(hi, lo, before.every)
 	} else {
 		credit = newSpan
 	}
-	q.onTime = table.Later(clock, newSpan-min(newSpan, credit))
+	return table.Later(now, newSpan-min(newSpan, credit))
 }
 
 // pace makes the clock look at the queue again at a time; 0 is not needed any more.

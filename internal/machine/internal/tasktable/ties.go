@@ -17,7 +17,10 @@ type ties struct {
 	next  []*task            // those that wait for it, in the order of their submits
 	own   *command.Allowance // nil if it has none
 
-	fairKey    string
+	account   *account          // of its FairKey; nil if it has none
+	inAccount table.Links[task] // in account.all
+	inHolding table.Links[task] // in account.held, while it is finished
+
 	untilStart bool // its unique key is free once it is assigned
 
 	members  *group         // nil unless it is the final task of a group
@@ -52,9 +55,12 @@ func (x *task) allow(own command.Allowance) {
 }
 
 // group keeps a task's FairKey and UntilStart. Tasks that have neither take no room for them.
-func (x *task) group(fairKey string, untilStart bool) {
-	if fairKey != "" || untilStart {
-		x.tie().fairKey, x.more.ties.untilStart = fairKey, untilStart
+func (t *Table) group(x *task, fairKey string, untilStart bool) {
+	if fairKey != "" {
+		x.tie().account = t.openAccount(x.queue, fairKey)
+	}
+	if untilStart {
+		x.tie().untilStart = true
 	}
 }
 
