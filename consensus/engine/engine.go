@@ -66,6 +66,8 @@ type Engine struct {
 
 	redundancy redundancy
 
+	erasure erasureWatch
+
 	entry chan struct{} // held while the replica is opened or retired; not a mutex, because its holder may sleep
 
 	mu      sync.Mutex          // guards what follows

@@ -137,6 +137,7 @@ func (e *Engine) mind(ctx context.Context) {
 			e.cfg.Logger.Info("consensus: storage is no longer blocked")
 		}
 		e.dropRetiredLog(&retired)
+		e.watchErasure(ctx, retired.exists)
 		v, id := e.replica(), e.founder.Identity().RaftID
 		lost := v != nil && v.MemberStatus(id) == voter.MemberRemoved
 		if lost && e.cfg.Dir != "" && !e.driver.Linked() {

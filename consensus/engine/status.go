@@ -60,6 +60,10 @@ type Status struct {
 	// or a snapshot that cannot be written. Nothing is lost, and the node continues by itself.
 	StorageBlocked string
 
+	// ErasureOverdue says why the files of this node may hold data that was deleted longer ago than the
+	// limit erasure_seconds allows, or is "".
+	ErasureOverdue string
+
 	// MissingStandbys are, on the leader, running nodes that may vote and are needed as standbys, but
 	// do not follow the log. It is empty until standbys have been missing for 30 s.
 	MissingStandbys []string
@@ -77,7 +81,7 @@ func (e *Engine) Status() Status {
 	s := e.quorumStatus()
 	e.hideSuperseded(&s)
 	s.StorageBlocked, s.DiskFull = e.blocked.state()
-	s.Err = e.Err()
+	s.ErasureOverdue, s.Err = e.erasureOverdue(), e.Err()
 	s.ClusterVersion, s.BuildLevel, s.BuildLevels = e.versions.Cluster(), e.versions.Level, e.buildLevels()
 	if g := e.founder.Genesis(); g != nil {
 		s.Founder = nameOf(g, g.Founder)

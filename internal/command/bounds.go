@@ -74,6 +74,9 @@ type Bounds struct {
 	// OnceSeconds is how long the results of programs' once keys are kept, from version.WholeOnceWindow on.
 	// OnceKeys and OnceBytes then apply only to automatic request IDs.
 	OnceSeconds uint64
+
+	// ErasureSeconds is how long deleted bytes may stay in a running replica's files, from version.Erasure on.
+	ErasureSeconds uint64
 }
 
 func (b *Bounds) Fields(k *codec.Coder) {
@@ -81,7 +84,7 @@ func (b *Bounds) Fields(k *codec.Coder) {
 	switch {
 	case !k.Has(version.Second):
 		all = all[:firstBounds]
-	case !k.Has(version.WholeOnceWindow), !k.Reading && b.OnceSeconds == 0: // other commands keep their bytes
+	case !k.Has(version.WholeOnceWindow), !k.Reading && b.OnceSeconds == 0 && b.ErasureSeconds == 0: // other commands keep their bytes
 		all = all[:secondBounds]
 	}
 	for _, v := range all {
@@ -98,7 +101,7 @@ func (b *Bounds) all() []*uint64 {
 		&b.Ledger, &b.Queues, &b.Uniques, &b.Workers, &b.Blames, &b.Crons,
 		&b.Fences, &b.Runs, &b.Backup, &b.Claimed, &b.Limiters, &b.Buckets,
 		&b.Dead, &b.AllKept, &b.AllDead, &b.Memory, &b.Slice,
-		&b.OnceSeconds,
+		&b.OnceSeconds, &b.ErasureSeconds,
 	}
 }
 
@@ -142,6 +145,13 @@ const (
 
 // MostOnceSeconds is the default of Bounds.OnceSeconds, and its highest value.
 const MostOnceSeconds = 3600
+
+// The default and the range of Bounds.ErasureSeconds.
+const (
+	DefaultErasureSeconds = 2 * 24 * 3600
+	LeastErasureSeconds   = 10
+	MostErasureSeconds    = 100 * 365 * 24 * 3600
+)
 
 // LeastMemory is the lowest Bounds.Memory that nodes set.
 const LeastMemory = 64 << 20

@@ -49,6 +49,7 @@ func (b *Bounds) Named() []NamedBound {
 
 		{Name: "history_changes", Max: &b.Events},
 		{Name: "history_bytes", Max: &b.EventBytes},
+		{Name: "erasure_seconds", Max: &b.ErasureSeconds, Least: LeastErasureSeconds, Most: MostErasureSeconds},
 		{Name: "idle_names", Max: &b.Idle},
 		{Name: "once_keys", Max: &b.OnceKeys},
 		{Name: "once_key_bytes", Max: &b.OnceBytes},
@@ -72,6 +73,8 @@ func (b *Bounds) Since(field *uint64) int {
 		return version.First
 	case i < secondBounds:
 		return version.Second
+	case field == &b.ErasureSeconds:
+		return version.Erasure
 	default:
 		return version.WholeOnceWindow
 	}

@@ -33,6 +33,7 @@ type books struct {
 	checkedSeq, checkedTotal uint64 // seq and total when unknown outcomes last seemed to fill the window
 
 	received  uint64 // at least the bytes of received answers that the cluster still stores
+	hasBodies bool   // one of those answers may have a body
 	atRenewal uint64 // seq at the last renewal
 }
 
@@ -90,8 +91,9 @@ func (b *books) sign(seq uint64) signature {
 // answered settles a command. Its answer proves that its acknowledgements were applied.
 func (b *books) answered(g *signature, res *command.Result) {
 	if g.floor == b.seq { // it has acknowledged all others
-		b.received = 0
+		b.received, b.hasBodies = 0, false
 	}
+	b.hasBodies = b.hasBodies || len(res.Body) > 0
 	b.received += uint64(len(res.Body)) + answerOverhead
 
 	if flow.Crowded(res) {

@@ -19,7 +19,14 @@ var defaultBounds = command.Bounds{
 	Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000,
 	Backup: 8 << 30, Limiters: 10_000, Buckets: 1_000_000,
 	Dead: 100_000, AllKept: 256 << 20, AllDead: 256 << 20,
-	Memory: 1 << 40, Slice: 250,
+	Memory: 1 << 40, Slice: 250, ErasureSeconds: command.DefaultErasureSeconds,
+}
+
+// raiseScheduleLimit is the migration to version.StoredSchedules that raises the default of Bounds.Crons.
+func raiseScheduleLimit(m *Machine, _ uint64, _ int64) {
+	if m.limit.Crons == defaultBounds.Crons {
+		m.limit.Crons = 100_000
+	}
 }
 
 // bound changes the bounds. A memory limit that it sets counts as chosen.

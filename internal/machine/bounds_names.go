@@ -35,6 +35,7 @@ func (m *Machine) used() *command.Bounds {
 		OnceBytes:    max(m.onceKeys.Keys.Bytes(), m.onceKeys.Requests.Bytes(), m.onceKeys.Automatic.Bytes()),
 		OnceSeconds:  m.onceKeys.Window.Age(m.now()),
 	}
+	used.ErasureSeconds = m.erasure.waited / second
 	if m.ClusterVersion >= version.WholeOnceWindow {
 		used.OnceKeys = uint64(m.onceKeys.Automatic.Len())
 	}

@@ -57,6 +57,7 @@ func (m *Machine) sections() []section {
 		{180, version.WholeOnceWindow, m.onceKeys.Window.Fields},
 		{168, version.DerivedMemory, m.derivedMemoryFields},
 		{169, version.HistoryOrigin, m.history.originFields},
+		{195, version.Erasure, m.erasure.Fields},
 	}
 }
 

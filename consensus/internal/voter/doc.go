@@ -12,6 +12,7 @@
 //	watches       hub.go, serve_watch.go
 //	the replica   voter.go, loop.go, office.go, late.go; persist.go and apply.go beside the loop
 //	snapshots     snapshot.go, retention.go; carrier.go and receiver.go between peers
+//	erasure       erase.go, erase_lagging.go, erase_status.go
 //	peers         peers.go, sender.go; herald.go for commit notices, read_beats.go for heartbeats of reads
 //	membership    autopilot.go, seats.go, orders.go, departures.go, shortfall.go
 //	versions      upgrade.go

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // LeaderStatus returns the term, the leader if this replica leads or follows one, and at the leader
@@ -99,6 +100,7 @@ type publishedState struct {
 	base, clock   uint64
 	size, limit   int64 // the usage and the value of memory_bytes
 	limitDerived  bool
+	erasure       machine.Erasure
 }
 
 // publishState is called by whoever has just changed the machine.
@@ -110,6 +112,7 @@ func (v *Voter) publishState() {
 	v.state.clock = v.machine.Clock()
 	v.state.size, v.state.limit = v.machine.Size(), int64(v.machine.MemoryLimit())
 	v.state.limitDerived = v.machine.MemoryDerived()
+	v.state.erasure = v.machine.Erasure()
 	v.unseeded.Store(v.genesis.Seeded && v.machine.Incarnation == 0)
 }
 

@@ -75,6 +75,9 @@ func (x *index) begin(p point) {
 	if p.index <= x.last {
 		x.truncate(p.index)
 	}
+	if s := p.seg; p.index < s.first && !s.holdsUpTo(p.index) {
+		s.replaced = p.index
+	}
 	if n := len(x.points); n == 0 || x.points[n-1].seg != p.seg || p.off-x.points[n-1].off >= pointStride {
 		x.points = append(x.points, p)
 	}

@@ -117,6 +117,8 @@ type spare struct {
 	path string
 	file vfs.File
 	old  bool
+
+	blank bool // it is old, and RemoveLeftovers has found only zeros
 }
 
 // Append makes hs and ents durable in one frame: when it returns nil they survive the

@@ -52,6 +52,8 @@ type segment struct {
 
 	inherited bool // an earlier process has written it, and those writes may have failed
 
+	replaced uint64 // the lowest index below first that a frame in it has, or 0; the log's mu guards it
+
 	end    int64 // where the next frame goes; the log's mu guards it
 	primed int64 // up to there the file needs no zeros: see prime
 	soiled int64 // a write that found no room may have left something between end and there; 0 if none has
