@@ -163,7 +163,7 @@ func (d *dataset) clockLag() (lag time.Duration) {
 }
 
 // newestFields are the fields of a queue's statistics and settings that the previous release lacks after a rollback.
-var newestFields = []string{"Blocked", "KeptFor", "MaxAttempts", "Timeout"}
+var newestFields = []string{"Blocked", "KeptFor", "MaxAttempts", "Timeout", "Throttled", "RatePerKey", "MaxReadyPerKey"}
 
 // expectSuperset compares two JSON values. The later one may have more fields, and the end of a
 // task's delay or backoff may be postponed by the given duration.
