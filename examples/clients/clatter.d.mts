@@ -49,6 +49,12 @@ export declare class Snooze extends Error {
     ms: number;
     constructor(ms?: number);
 }
+/** Thrown by a handler: the attempt has failed for this reason, and the next one follows after this delay. */
+export declare class RetryAfter extends Error {
+    ms: number;
+    /** @param {number} ms @param {unknown} [reason] A text or an error. */
+    constructor(ms: number, reason?: unknown);
+}
 /** JSON text that is sent unchanged as a payload or a result. */
 export declare class RawJSON extends String {
 }
@@ -97,9 +103,18 @@ export declare class Task extends Lease {
     taskId: string;
     attempt: number;
     payloadJson: string;
+    /** When it was submitted. An agent of the previous release does not send that. */
+    submitted: Date | undefined;
+    _pauseKeyMs: number;
     /** @param {Session} session @param {Message} grant @param {number} sent */
     constructor(session: Session, grant: Message, sent: number);
     get payload(): any;
+    /**
+     * Pauses the task's fair key when this attempt ends, whatever its outcome. Infinity lasts until a resume.
+     * The longest pause counts. It does nothing for a task without a fair key.
+     * @param {number} ms
+     */
+    pauseKey(ms: number): void;
     /**
      * Calls the agent that granted the task. The call has the handler's headroom, from any callback.
      * @param {string} method @param {Message} fields

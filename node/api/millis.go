@@ -5,9 +5,19 @@ import (
 	"time"
 )
 
-// fromMillis saturates at about 140 years.
+const maxMillis = 1 << 42 // about 140 years
+
+// fromMillis saturates at maxMillis.
 func fromMillis[T uint32 | uint64](ms T) time.Duration {
-	return time.Duration(min(uint64(ms), 1<<42)) * time.Millisecond
+	return time.Duration(min(uint64(ms), maxMillis)) * time.Millisecond
+}
+
+// pauseOf converts a pause_key_ms. The longest duration is an indefinite pause.
+func pauseOf(ms uint64) time.Duration {
+	if ms >= maxMillis {
+		return math.MaxInt64
+	}
+	return fromMillis(ms)
 }
 
 func toMillis(d time.Duration) uint32 { return uint32(min(max(d.Milliseconds(), 0), math.MaxUint32)) }
