@@ -7,7 +7,8 @@ import (
 
 // Cron makes tasks of the ticks of a schedule, each tick once, whoever asks. Where there is no
 // room for all, the first of them are taken, up to Last of the answer. With New and no
-// ticks it registers the schedule; else it is NotFound unless that has been done. The answer's
+// ticks it registers the schedule; else it is NotFound unless that has been done, and no PutCron has followed.
+// The answer's
 // Body is a CronAnswer, also that of Conflict: a tick is not after the last one taken, or is
 // still to come by the leader's clock, the sender has not seen the latest registration, or the
 // schedule is paused.
@@ -44,7 +45,7 @@ func (c *Cron) Problem() string {
 	if why := NameProblem(c.Name); why != "" {
 		return "schedule " + why
 	}
-	if len(c.Schedule) > MaxOrderKey || len(c.Ticks) > maxTicks || len(c.Ticks) != len(c.Tasks) {
+	if len(c.Schedule) > MaxOrderKey || len(c.Ticks) > MaxTicks || len(c.Ticks) != len(c.Tasks) {
 		return "a schedule has a description of 256 bytes, and 1000 ticks with a task each, at most"
 	}
 	for i := range c.Ticks {
@@ -55,7 +56,8 @@ func (c *Cron) Problem() string {
 	return ""
 }
 
-const maxTicks = 1000 // of one command
+// MaxTicks is how many ticks of a schedule one command may have.
+const MaxTicks = 1000
 
 // CronRequest has the fields of [Cron] that cluster versions 2 and 3 added.
 type CronRequest struct {
@@ -185,6 +187,8 @@ type CronState struct {
 	CronStatus
 
 	LastRun TickRun // the newest run whose task has ended; from version 7 on
+
+	FairKey string // of a stored schedule's task; from version 9 on
 }
 
 func (m *CronState) Fields(k *codec.Coder) {
@@ -198,5 +202,8 @@ func (m *CronState) Fields(k *codec.Coder) {
 	}
 	if k.Has(version.Seventh) {
 		k.Element(&m.LastRun)
+	}
+	if k.Has(version.StoredSchedules) {
+		k.String(&m.FairKey)
 	}
 }

@@ -3,7 +3,8 @@ package command
 import "github.com/clatter-go/clatter/internal/codec"
 
 // ControlCron pauses or resumes a schedule, or asks the nodes that run it for a manual run. The
-// answer's Body is a CronAnswer. NotFound: there is no such schedule.
+// task of a stored schedule is submitted at once, and is in IDs. The answer's Body is a CronAnswer.
+// NotFound: there is no such schedule.
 type ControlCron struct {
 	Queue  string
 	Name   string

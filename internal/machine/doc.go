@@ -38,7 +38,8 @@
 //
 //	locktable     locks, elections and semaphores
 //	fencetable    fences and the runs at them; waits.go has the requests that they share with locks
-//	tasktable     queues, tasks and schedules
+//	tasktable     queues and tasks
+//	crontable     schedules
 //	limittable    rate limiters
 //	oncetable     the results of calls that carry a once key
 //	turntable     the order of transactions that contend for keys

@@ -76,7 +76,7 @@ func TestARefusedLineNamesTheCause(t *testing.T) {
 		"no single start":     {"@reboot", "@reboot /bin/start"},
 		"@hourly":             {"@fortnightly", "@"},
 		"duration":            {"@every", "@every 1d", "@every 5", "@every 0s", "@every -1m", "@every 1h 30m"},
-		"time/tzdata":         {"TZ=Mars/Olympus 0 9 * * *"},
+		"is unknown":          {"TZ=Mars/Olympus 0 9 * * *"},
 		"has no name":         {"CRON_TZ= 0 9 * * *"},
 		"differ between":      {"TZ=Local 0 9 * * *"},
 		"zone goes first":     {"0 9 * * * UTC", "0 9 * * * TZ=Asia/Tokyo"},

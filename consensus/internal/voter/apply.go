@@ -87,6 +87,7 @@ func (v *Voter) carryOut(m *raftpb.Message) ([]command.Outcome, []*raftpb.Messag
 	}
 	v.readSeats(false)
 	v.publishState()
+	v.cronAlarm.set(v.machine.NextCronDue())
 	if err == nil {
 		v.applied.Store(v.machine.Applied())
 	}

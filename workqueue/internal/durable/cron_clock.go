@@ -37,13 +37,3 @@ func (t *timetable) checkClock() error {
 	}
 	return err
 }
-
-// pastRewind returns the time after which ticks count as missed. If the clock that caused a rewind
-// was the wrong one and is corrected, the ticks that it jumps over have run already.
-func (t *timetable) pastRewind(from, now time.Time) time.Time {
-	before := time.Unix(0, t.record.Rewound)
-	if t.record.Rewound == 0 || !from.Before(before) || now.Before(before) || now.Sub(t.schedule.Next(from)) < freshTick {
-		return from
-	}
-	return before
-}

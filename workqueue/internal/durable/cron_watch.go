@@ -79,13 +79,13 @@ func (e *Engine) compareCrons(queues []*Queue) error {
 		if e.cronWatch.swap(d, res.N) >= res.N {
 			continue
 		}
-		states, err := d.cronStates(ctx)
+		stats, err := d.statsWithCrons(ctx)
 		if err != nil {
 			e.cronWatch.swap(d, 0)
 			return err
 		}
-		for i := range states {
-			d.wakeCron(states[i].Name, states[i].Stamp)
+		for i := range stats.Crons {
+			d.wakeCron(stats.Crons[i].Name, stats.Crons[i].Stamp)
 		}
 	}
 	return nil

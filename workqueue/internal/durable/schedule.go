@@ -25,53 +25,7 @@ func (e Interval) Next(after time.Time) time.Time {
 	return time.Unix(0, n-past+int64(e)).UTC()
 }
 
-const (
-	freshTick = time.Minute
-	maxTicks  = 1000 // of one command: with more package machine refuses it, again and again
-	leastTick = 100 * time.Millisecond
-)
-
-// dueTicks returns the ticks between last and now that are to become tasks, the oldest first.
-func dueTicks(c queuetype.CatchUp, s queuetype.Schedule, last, now time.Time) (ticks []time.Time) {
-	from := last
-	if c != queuetype.RunAll {
-		from = latest(s, last, now)
-	}
-	for tick := s.Next(from); !tick.IsZero() && !tick.After(now) && len(ticks) < maxTicks; tick = s.Next(tick) {
-		if c != queuetype.SkipMissed || now.Sub(tick) < freshTick {
-			ticks = append(ticks, tick)
-		}
-	}
-	return ticks
-}
-
-// latest returns a time between last and now after which there is one tick until now, or
-// none if there is none at all. It looks back further and further, since there may be a
-// million ticks since last.
-func latest(s queuetype.Schedule, last, now time.Time) time.Time {
-	// Nearly always, and every node looks each minute.
-	if next := s.Next(last); next.IsZero() || next.After(now) {
-		return last
-	}
-	for back := time.Second; ; back *= 8 {
-		from := now.Add(-back)
-		// Not positive: it has overflowed, and last is further back than a Duration reaches.
-		if back <= 0 || from.Before(last) {
-			from = last
-		}
-		tick := s.Next(from)
-		if tick.IsZero() || tick.After(now) {
-			if from.Equal(last) {
-				return last
-			}
-			continue
-		}
-		for next := s.Next(tick); !next.IsZero() && !next.After(now); next = s.Next(tick) {
-			from, tick = tick, next
-		}
-		return from
-	}
-}
+const leastTick = 100 * time.Millisecond
 
 // sane is a schedule that is asked for no harm: what its owner wrote may panic or stand still.
 type sane struct{ queuetype.Schedule }

@@ -26,7 +26,7 @@ func (t *Table) listQueues(q *command.Query, now moment) command.Result {
 	names = names[:min(len(names), most)]
 	for _, name := range names {
 		queue := t.queues[name]
-		page.Queues = append(page.Queues, command.QueueEntry{QueueSummary: command.QueueSummary{Name: name, QueueStats: t.queueStats(queue, now)}, CronCount: uint64(len(queue.crons))})
+		page.Queues = append(page.Queues, command.QueueEntry{QueueSummary: command.QueueSummary{Name: name, QueueStats: t.queueStats(queue, now)}, CronCount: queue.crons.Len()})
 	}
 	for _, o := range t.owners {
 		from, _ := o.find(q.After)

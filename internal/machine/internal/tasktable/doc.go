@@ -1,4 +1,4 @@
-// Package tasktable keeps the replicated queues, tasks and schedules, and assigns tasks to workers.
+// Package tasktable keeps the replicated queues and tasks, and assigns tasks to workers.
 //
 // The state machine owns one [Table]. It passes commands to [Table.Execute] and reports what happens
 // to sessions, and it calls [Table.Settle] after each command and [Table.Due] when [Table.Next] has

@@ -1,9 +1,8 @@
-package cron
+package crontab
 
 import (
 	"testing"
 	"time"
-	_ "time/tzdata"
 
 	"github.com/stretchr/testify/require"
 

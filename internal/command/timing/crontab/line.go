@@ -1,10 +1,11 @@
-package cron
+package crontab
 
 import (
 	"errors"
 	"fmt"
 	"strings"
 	"time"
+	_ "time/tzdata" // the leader computes the ticks of stored schedules, and its machine may have no zone database
 	"unicode"
 	"unicode/utf8"
 
@@ -74,9 +75,7 @@ func cutZone(words []string, fallback *time.Location) ([]string, *time.Location,
 	}
 	zone, err := time.LoadLocation(name)
 	if err != nil {
-		return nil, nil, fmt.Errorf(
-			"%s is unknown: use a name such as Europe/Berlin, and import time/tzdata if the machine has no zone database",
-			display.Quote(name))
+		return nil, nil, fmt.Errorf("%s is unknown: use a name such as Europe/Berlin", display.Quote(name))
 	}
 	return words[1:], zone, nil
 }

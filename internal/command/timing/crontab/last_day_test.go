@@ -1,4 +1,4 @@
-package cron
+package crontab
 
 import (
 	"testing"

@@ -1,0 +1,70 @@
+package timing
+
+import (
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// The limits of one command, so that its entry holds up no others for long. It has at least one tick.
+const (
+	BatchTasks = 512
+	batchBytes = 4 << 20 // of payloads
+)
+
+// Batch decides on stored schedules that are due at now. It leaves what does not fit one command for the next.
+func Batch(due []command.DueCron, now time.Time) (batch command.TickCrons) {
+	parsed := map[string]Schedule{"": nil} // loading a zone reads a file
+	parse := func(text string) Schedule {
+		s, ok := parsed[text]
+		if !ok {
+			s = Described(text)
+			parsed[text] = s
+		}
+		return s
+	}
+
+	tasks, bytes := BatchTasks, batchBytes
+	for i := 0; i < len(due) && tasks > 0 && bytes > 0; i++ {
+		c := &due[i]
+		plan := Plan{
+			Schedule: parse(c.Schedule), CatchUp: c.CatchUp, Expiry: time.Duration(c.Expire),
+			Previous: parse(c.Previous), Since: c.Since, Rewound: c.Rewound,
+		}
+		part := partFor(c)
+		if plan.Schedule == nil {
+			part.Unreadable = true
+		} else {
+			part.Ticks, part.Next = plan.take(time.Unix(0, c.Last), now, min(tasks, 1+bytes/(1+c.PayloadBytes)))
+		}
+		tasks -= len(part.Ticks)
+		bytes -= len(part.Ticks) * c.PayloadBytes
+		batch.Crons = append(batch.Crons, part)
+	}
+	return batch
+}
+
+// take returns up to most of the due ticks, and the tick that follows them. most is below command.MaxTicks.
+func (p *Plan) take(last, now time.Time, most int) (ticks []uint64, next int64) {
+	for _, tick := range p.Due(last, now) {
+		if len(ticks) == most {
+			return ticks, tick.UnixNano()
+		}
+		ticks = append(ticks, uint64(tick.UnixNano()))
+	}
+	return ticks, Next(p.Schedule, now)
+}
+
+// Rewind returns the command that moves schedules back to the wall clock.
+func Rewind(ahead []command.DueCron) (batch command.TickCrons) {
+	for i := range ahead {
+		part := partFor(&ahead[i])
+		part.Rewind = true
+		batch.Crons = append(batch.Crons, part)
+	}
+	return batch
+}
+
+func partFor(c *command.DueCron) command.CronTicks {
+	return command.CronTicks{Queue: c.Queue, Name: c.Name, Stamp: c.Stamp, Last: c.Last}
+}
