@@ -106,11 +106,10 @@ func (q *queue) KeyStats(ctx context.Context, key string) (s KeyStats, err error
 
 // onKey checks a call on a fair key, makes it, and names the key in its error.
 func (q *queue) onKey(verb, key string, call func(*durable.Queue) error) error {
-	d, err := q.durable(verb + " a key of")
-	if err != nil {
-		return err
+	d, ok := q.executor.Source.(*durable.Queue)
+	if !ok {
+		return q.failed(verb+" a key of", check.Invalid("FairKey", ledgerOnly))
 	}
-
 	if err := check.Text("fair key", key); err != nil {
 		return q.failed(verb+" a key of", err)
 	}
