@@ -48,13 +48,6 @@ func (r *timedRig) limitKeys(s command.PerKeySettings) {
 	r.do(command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q", PerKey: s}, Set: command.SetPerKey})
 }
 
-func (r *timedRig) states(ids ...command.TaskID) (all []string) {
-	for _, id := range ids {
-		all = append(all, r.state(id))
-	}
-	return all
-}
-
 // end ends the attempt of a running task.
 func (r *timedRig) end(id command.TaskID, e command.End) command.Result {
 	e.ID, e.Claim = id, taskOf(r.t, r.m, id).Claim
