@@ -2,6 +2,8 @@ package nodetest_test
 
 import (
 	"bytes"
+	"fmt"
+	"iter"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -121,6 +124,55 @@ func TestOverdueErasureShowsEverywhereAndTheNodeKeepsServing(t *testing.T) {
 		require.Contains(t, log.String(), "no longer overdue")
 		require.NotContains(t, diagnosed(t, n), "erasure")
 		require.Zero(t, erasureOverdueMetric(t, n))
+	})
+}
+
+func TestAnOldLogThatMayBeTheLastCopyIsKeptAndReported(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		n := c.Node(0)
+		limitErasure(t, n)
+		writeAndDelete(t, n)
+		c.Crash(2)
+		time.Sleep(10 * time.Second)
+		require.NoError(t, n.Admin().Remove(t.Context(), "n2"))
+		c.Reconfigure(2, func(cfg *node.Config) { cfg.NonVoter, cfg.Expect = true, 0 })
+		c.Restart(2)
+		time.Sleep(3 * erasureLimit)
+
+		require.Zero(t, status(t, n).Tolerates)
+		require.Empty(t, filesWithPrivateData(t, c.Disk(0), "/data"))
+		require.NotEmpty(t, filesWithPrivateData(t, c.Disk(2), "/data"))
+		require.Contains(t, diagnosed(t, n), "earlier Raft ID")
+		require.EqualValues(t, 1, erasureOverdueMetric(t, c.Node(2)))
+	})
+}
+
+func TestAnIdleElectionObserverSurvivesErasureAndALeaderChange(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 4, nodetest.Configure(func(i int, cfg *node.Config) { cfg.ClientOnly = i == 3 }))
+		limitErasure(t, c.Node(3))
+		first, err := c.Node(3).Election("boss").Campaign(t.Context(), []byte("first"))
+		require.NoError(t, err)
+		next, stop := iter.Pull2(c.Node(3).Election("boss").Observe(t.Context()))
+		defer stop()
+		values := make(chan string, 10)
+		go func() {
+			for range 2 {
+				leader, err, _ := next()
+				values <- fmt.Sprint(string(leader.Value), " ", err)
+			}
+		}()
+		require.Equal(t, "first <nil>", <-values)
+
+		time.Sleep(2 * erasureLimit)
+		c.Crash(c.Index(c.WaitLeader(t.Context())))
+		require.NoError(t, first.Announce(t.Context(), []byte("second")))
+		require.Equal(t, "second <nil>", <-values)
 	})
 }
 

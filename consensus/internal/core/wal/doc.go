@@ -43,8 +43,8 @@
 // # Concurrency
 //
 // All methods may be called at once. One append is written at a time; readers wait for
-// no disk, unless they read entries that are no longer in memory. SaveSnapshot, Install
-// and Compact exclude each other, and stop appends only while they write their marker.
+// no disk, unless they read entries that are no longer in memory. SaveSnapshot, Install, Compact
+// and RemoveLeftovers exclude each other, and stop appends only while they write their marker.
 // There is no goroutine, and the order of disk operations depends on nothing but the
 // order of calls.
 //

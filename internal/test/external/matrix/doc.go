@@ -43,5 +43,6 @@
 //	late_nodes                  Every node, and then each follower, waits 300 ms for a processor.
 //	web_traffic                 Requests keep arriving through a stall of 3 s and a change of leader, at a round trip
 //	                            of 40 ms and with unsteady commits. Some are abandoned, as are half of the steps.
+//	erasure                     The history and the log are erased every few seconds. The leader changes.
 //	clock_forward, clock_back   The clock moves by 20 minutes while all nodes are down.
 package matrix
