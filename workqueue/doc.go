@@ -22,7 +22,7 @@
 //   - A [Handler] can return [Snooze], [RetryAfter], [Dead] or [Discard] to choose what happens next.
 //   - A [Pool] shares workers between queues, by weight and priority.
 //   - [Queue.Reserve] gives one task to a loop of your own.
-//   - [Queue.Cron] submits tasks on a schedule.
+//   - [Queue.Cron] submits tasks on a schedule, and [Queue.PutCron] stores one that the cluster ticks by itself.
 //   - [Queue.HandleBatch] gives a handler many tasks at once, and [Queue.OpenGroup] runs a task after a set of others.
 //   - [Queue.Ends] follows the outcome of every task.
 //

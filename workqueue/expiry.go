@@ -7,7 +7,7 @@ import (
 )
 
 // ExpireAfter keeps a task from starting later than d after it is due: after its tick if it is given
-// to [Queue.Cron], and otherwise after its submit, [Delay] or [At]. Like a [Deadline] it makes the
+// to [Queue.Cron] or [Queue.PutCron], and otherwise after its submit, [Delay] or [At]. Like a [Deadline] it makes the
 // task dead, and it also ends retries. A tick that has expired before any node could submit it makes
 // no task. d must be above 0 and at most 365 days.
 func ExpireAfter(d time.Duration) TaskOption {

@@ -33,6 +33,7 @@ func TestOnlyAnOperatorsFormOfACommandIsDescribed(t *testing.T) {
 		{command.OpBucket, &command.Bucket{Action: command.BucketPeek}, ""},
 		{command.OpCron, &command.Cron{Remove: true}, "unschedule"},
 		{command.OpCron, &command.Cron{}, ""},
+		{command.OpPutCron, &command.PutCron{}, "put schedule"},
 		{command.OpControlCron, &command.ControlCron{Action: command.CronRun}, "run schedule now"},
 		{command.OpOverrideQueue, &command.OverrideQueue{}, "set queue limits"},
 		{command.OpRestore, &command.Restore{Size: 2, Data: []byte{1}}, ""},

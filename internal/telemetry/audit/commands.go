@@ -84,6 +84,7 @@ var describers = [256]func(body []byte) Record{
 	command.OpCron: decoding(func(m *command.Cron) Record {
 		return only(m.Remove, record("unschedule", m.Queue, "schedule", m.Name))
 	}),
+	command.OpPutCron:     decoding(func(m *command.PutCron) Record { return routine("put schedule", m.Queue, "schedule", m.Name) }),
 	command.OpControlCron: decoding(func(m *command.ControlCron) Record { return record(cronActions[m.Action], m.Queue, "schedule", m.Name) }),
 }
 

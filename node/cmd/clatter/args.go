@@ -76,7 +76,7 @@ func withList(cmd *cobra.Command, short string) *cobra.Command {
 // one would widen a selection or drop a guarantee.
 func rejectEmpty(flags *pflag.FlagSet, names ...string) error {
 	for _, name := range names {
-		if f := flags.Lookup(name); f.Changed && (f.Value.String() == "" || (f.Value.Type() == "stringSlice" && f.Value.String() == "[]")) {
+		if f := flags.Lookup(name); flags.Changed(name) && (f.Value.String() == "" || (f.Value.Type() == "stringSlice" && f.Value.String() == "[]")) {
 			return usageErrorf("--%s is empty", name)
 		}
 	}

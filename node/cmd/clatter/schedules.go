@@ -14,8 +14,8 @@ import (
 func init() { register(schedulesCommand) }
 
 func schedulesCommand(a *app) *cobra.Command {
-	return listByDefault(&cobra.Command{Use: "schedules", Aliases: []string{"schedule"}, Short: "List, pause, run and remove schedules"},
-		schedulesListCommand(a, "list"), schedulesRunsCommand(a), schedulesPauseCommand(a), schedulesResumeCommand(a),
+	return listByDefault(&cobra.Command{Use: "schedules", Aliases: []string{"schedule"}, Short: "List, store, pause, run and remove schedules"},
+		schedulesListCommand(a, "list"), schedulesPutCommand(a), schedulesRunsCommand(a), schedulesPauseCommand(a), schedulesResumeCommand(a),
 		schedulesRunCommand(a), schedulesRemoveCommand(a, "remove"))
 }
 
@@ -27,11 +27,11 @@ func scheduleNames(ctx context.Context, n *node.Node, args []string, _ string) (
 	return names
 }
 
-// schedulesTable shows the last outcome only on a terminal, because scripts read the state as a row's last field.
+// schedulesTable shows the kind and the last outcome only on a terminal, because scripts read the state as a row's last field.
 func (a *app) schedulesTable(all []inspect.Schedule) *table {
 	columns := []string{"QUEUE", "NAME", "SCHEDULE", "LAST TICK", "NEXT TICK", "STATE"}
 	if isTerminal(a.stdout) {
-		columns = append(columns, "LAST OUTCOME")
+		columns = append(columns, "KIND", "LAST OUTCOME")
 	}
 	t := newTable(columns...)
 	t.empty = "No schedules."
@@ -48,7 +48,12 @@ func (a *app) schedulesTable(all []inspect.Schedule) *table {
 			outcome = cell{countOf(s.FailingRuns, "run") + " failing", red}
 		}
 
-		row := []any{s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, outcome}
+		kind := "registered"
+		if s.Stored {
+			kind = "stored"
+		}
+
+		row := []any{s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state, kind, outcome}
 		t.add(row[:len(columns)]...)
 	}
 	return t
@@ -79,10 +84,13 @@ func schedulesListCommand(a *app, name string) *cobra.Command {
 		Use: name + " [QUEUE]", Short: "List the schedules of one queue or of all",
 		Long: `List the schedules of one queue or of all.
 
-LAST OUTCOME, which "queues show" has too, is the state of the newest run that has finished
-("last_run" in JSON), or the number of later runs that are failing ("failing_runs"). That
-column appears only on a terminal, so that STATE is the last field for scripts. A note on
-standard error names each schedule with failing runs or a dead last run.`,
+KIND is "stored" for a schedule that the cluster ticks by itself ("stored" in JSON), and
+"registered" for one that a program must run. LAST OUTCOME is the state of the newest run
+that has finished ("last_run"), or the number of later runs that are failing ("failing_runs").
+Both columns appear only on a terminal, so that STATE is the last field for scripts. A note on
+standard error names each schedule with failing runs or a dead last run.
+
+"queues show" has the same table, with at most 1000 of the stored schedules.`,
 		Args: optionalFilter, ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 			all, err := in.Schedules(ctx, optionalArg(args))
@@ -96,7 +104,7 @@ standard error names each schedule with failing runs or a dead last run.`,
 
 func schedulesRemoveCommand(a *app, name string) *cobra.Command {
 	return &cobra.Command{
-		Use: name + " QUEUE NAME", Short: "Remove a schedule until a program registers it again",
+		Use: name + " QUEUE NAME", Short: "Remove a schedule until it is registered or stored again",
 		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, scheduleNames),
 		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 			what := fmt.Sprintf("schedule %s of %s", display.Quote(args[1]), display.Quote(args[0]))

@@ -32,15 +32,20 @@ type submitFlags struct {
 func (f *submitFlags) add(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.delay, "delay", 0, "do not start it before this time has passed")
 	flags.StringVar(&f.at, "at", "", "do not start it before this `time`, such as 2030-01-02T15:04:05Z or \"2030-01-02 15:04\" (local)")
+	flags.StringVar(&f.unique, "unique", "", "exit with 5 if an unfinished task has this `key`")
+	flags.DurationVar(&f.uniqueFor, "unique-for", 0, "keep the --unique key for this time instead")
+	flags.StringVar(&f.onceKey, "once-key", "", "`name` of this submit, so that repeating it within an hour adds no task")
+	listFlag(flags, &f.after, "after", "start only when the tasks with these `IDs` are done")
+	f.addRepeatable(flags)
+}
+
+// addRepeatable adds the flags that mean the same for the tasks of a schedule.
+func (f *submitFlags) addRepeatable(flags *pflag.FlagSet) {
 	flags.IntVar(&f.priority, "priority", 0, "0 to 9; higher goes first")
 	flags.IntVar(&f.maxAttempts, "max-attempts", 0, "failed attempts until it is dead (default the worker's)")
 	flags.DurationVar(&f.attemptTimeout, "attempt-timeout", 0, "time for each attempt (default the worker's)")
 	flags.StringVar(&f.orderKey, "order-key", "", "run tasks with this `key` one at a time, in order")
 	flags.StringVar(&f.fairKey, "fair-key", "", "take turns with tasks of any other `key`")
-	flags.StringVar(&f.unique, "unique", "", "exit with 5 if an unfinished task has this `key`")
-	flags.DurationVar(&f.uniqueFor, "unique-for", 0, "keep the --unique key for this time instead")
-	flags.StringVar(&f.onceKey, "once-key", "", "`name` of this submit, so that repeating it within an hour adds no task")
-	listFlag(flags, &f.after, "after", "start only when the tasks with these `IDs` are done")
 }
 
 func (f *submitFlags) options(flags *pflag.FlagSet) (opts []workqueue.TaskOption, err error) {
@@ -117,15 +122,9 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 				return err
 			}
 
-			payload, err := a.readInput(cmd.Context(), "payload", args[1:], file, maxJSONInput)
-			if err == nil {
-				payload, err = jsonText(payload)
-			}
+			payload, err := a.readTaskPayload(cmd.Context(), args[1:], file)
 			if err != nil {
 				return err
-			}
-			if string(bytes.TrimSpace(payload)) == "null" { // as jq prints for a missing key
-				a.warn("the payload is null, so the handler gets the zero value of its type")
 			}
 
 			return a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, _ []string) error {
@@ -163,6 +162,18 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 	flags.BoolVar(&wait, "wait", false, "wait for the task and show it; exit with 1 if it is dead or cancelled, and with 3 after a --timeout that you set")
 	cmd.MarkFlagsMutuallyExclusive("delay", "at")
 	return cmd
+}
+
+// readTaskPayload returns the JSON in an argument, a file or standard input.
+func (a *app) readTaskPayload(ctx context.Context, args []string, file string) ([]byte, error) {
+	payload, err := a.readInput(ctx, "payload", args, file, maxJSONInput)
+	if err == nil {
+		payload, err = jsonText(payload)
+	}
+	if err == nil && string(bytes.TrimSpace(payload)) == "null" { // as jq prints for a missing key
+		a.warn("the payload is null, so the handler gets the zero value of its type")
+	}
+	return payload, err
 }
 
 // awaitTask shows a task when it has finished. Only a --timeout that the user has set limits the wait.

@@ -154,7 +154,8 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog, crashing bool) {
 	if q.OverdueSchedules > 0 {
 		e.reportOn(q.Name, Warning, "schedule_overdue",
 			"Find it with "+Command("schedules list", q.Name)+
-				". Start a program that registers it, or read the log of one that does.",
+				". Start a program that registers it, or read the log of one that does. "+
+				"A stored schedule waits for room in its queue, its key or the cluster; the leader's log says which.",
 			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
 	}
 

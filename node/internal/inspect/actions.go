@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/deathlog"
@@ -36,10 +35,7 @@ func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, c
 
 // SubmitPrinted is [Inspector.Submit] for a payload in the form of [ToJSON].
 func (in *Inspector) SubmitPrinted(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
-	doc, err := CheckPrinted(payload)
-	if err == nil {
-		payload, err = wire.ConvertPrinted(doc, true, in.clusterVersion(ctx))
-	}
+	payload, err := in.encodePrinted(ctx, payload)
 	if err != nil {
 		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
 	}
@@ -151,12 +147,8 @@ var ErrNoSchedule = workqueue.ErrNoSchedule
 // RemoveSchedule ends a schedule in the whole cluster.
 func (in *Inspector) RemoveSchedule(ctx context.Context, queue, name string) error {
 	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error {
-		s, err := q.Stats(ctx)
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(s.Schedules, func(c workqueue.CronInfo) bool { return c.Name == name }) {
-			return fmt.Errorf("remove schedule %s of %s: %w", display.Quote(name), display.Quote(queue), ErrNoSchedule)
+		if _, err := in.Schedule(ctx, queue, name); err != nil {
+			return fmt.Errorf("remove schedule %s of %s: %w", display.Quote(name), display.Quote(queue), err)
 		}
 		return q.RemoveCron(ctx, name)
 	})

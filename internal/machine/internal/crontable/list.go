@@ -40,7 +40,7 @@ func (q *Queue) Registered(wall int64, stateOf StateOf) (all []command.CronState
 // Stored answers QueryStoredCrons.
 func (q *Queue) Stored(query *command.Query, wall int64, stateOf StateOf) (page command.CronList) {
 	from, found := q.stored.search(query.After)
-	if found {
+	if found && query.N != 1 {
 		from++
 	}
 	rest := q.stored[from:]

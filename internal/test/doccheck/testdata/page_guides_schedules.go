@@ -2,7 +2,6 @@ package page
 
 import (
 	"testing"
-	_ "time/tzdata" // the schedule's zone, on machines without a zone database
 
 	"github.com/stretchr/testify/require"
 

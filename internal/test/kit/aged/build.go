@@ -41,6 +41,7 @@ func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
 		b.keys, b.counters, b.onceKeys, b.limiters,
 		b.queues, b.tasks, b.lostTasks, b.suspectTasks, b.deadLetters, b.fairTasks, b.groups, b.openSweeps, b.supersededTask, b.schedules,
+		b.storedSchedules,
 		b.taskHistory, b.openSweepByText,
 		b.sessions, b.derivedMemory, b.arrival,
 		b.correctedTasks, b.wrongClock,

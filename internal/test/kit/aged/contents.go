@@ -178,6 +178,11 @@ func (r *reader) queue(name string) {
 	for _, c := range stats.Crons {
 		r.note("schedule "+name+" "+c.Name, c.Schedule, c.Last, c.CronStatus)
 	}
+	var stored command.CronList
+	r.query(command.Query{Kind: command.QueryStoredCrons, Name: name}, &stored)
+	for _, c := range stored.Crons {
+		r.note("stored schedule "+name+" "+c.Name, c.Schedule, c.Last, c.Ticked, c.FairKey)
+	}
 	for q, more := (command.Query{Kind: command.QueryTasks, Name: name, Filter: everyTask}), true; more; {
 		var page command.TaskList
 		r.query(q, &page)

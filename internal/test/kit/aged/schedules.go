@@ -48,3 +48,32 @@ func (b *builder) schedules() {
 	send(command.Cron{Name: busy, Ticks: []uint64{uint64(last.Requested)}, Tasks: task, CronRequest: command.CronRequest{Manual: true}})
 	b.do(b.app, command.OpControlCron, &command.ControlCron{Queue: queue, Name: busy, Action: command.CronPause})
 }
+
+// storedSchedules leaves stored schedules, of which one has ticked and one is backing off.
+func (b *builder) storedSchedules() {
+	if b.version < version.StoredSchedules {
+		return
+	}
+
+	const queue = "aged/stored schedules"
+	task := command.TaskSpec{
+		Payload: []byte("digest"), Priority: 3, Unique: "digest", Window: uint64(time.Second), UntilStart: true, OrderKey: "order", FairKey: "tenant",
+		Needs: []string{"mail"}, Soft: true, Own: command.Allowance{Attempts: 2, Timeout: uint64(time.Minute)},
+	}
+	for _, name := range []string{"backs off", "ticked"} {
+		b.do(b.app, command.OpPutCron, &command.PutCron{
+			Queue: queue, Name: name, Schedule: "0 0 * * * UTC", Timing: 1,
+			CronTemplate: command.CronTemplate{Task: task, CatchUp: command.RunAll, Expire: uint64(long)},
+		})
+	}
+
+	b.wait(time.Second)
+	var ticks command.TickCrons
+	for _, c := range b.m.DueCrons(b.wall, 2) {
+		ticks.Crons = append(ticks.Crons, command.CronTicks{
+			Queue: queue, Name: c.Name, Stamp: c.Stamp, Last: c.Last,
+			Ticks: []uint64{uint64(b.wall)}, Next: b.wall + int64(long), Unreadable: c.Name == "backs off",
+		})
+	}
+	b.do(nil, command.OpTickCrons, &ticks)
+}

@@ -119,7 +119,9 @@ export default {
     figures(q),
     !q.volatile && [errorCard(q), taskList(q, tasks)],
     q.finals && groupList(q),
-    q.crons?.length > 0 && card('Schedules', {}, scheduleTable(q.crons)),
+    q.crons?.length > 0 && card('Schedules', {
+      note: q.schedules > q.crons.length && `The first ${count(q.crons.length)} of ${count(q.schedules)}. 'clatter schedules list' shows all.`,
+    }, scheduleTable(q.crons)),
     queueCharts(q.name, q),
     q.settings && h('div.split.top', workerCard(q), h('div.page', card('Settings', {tools: limitTools(q)}, settings(q)))),
     stealCard(),

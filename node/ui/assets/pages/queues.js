@@ -16,7 +16,7 @@ export function scheduleActions(s) {
     s.paused ? action('Resume', 'schedule.resume', args) : action('Pause', 'schedule.pause', args),
     action('Remove', 'schedule.remove', args, {
       danger: true, title: `Remove schedule ${s.name}?`,
-      text: 'It creates no more tasks until a node registers it again.',
+      text: 'It creates no more tasks until it is registered or stored again.',
       then: () => { if (route().name === 'schedule') location.hash = href('queue', {name: s.queue}); },
     }),
   ];
@@ -40,7 +40,7 @@ export const nextTick = s => s.paused ? badge('paused', 'warn') : s.overdue ? ba
 export const scheduleTable = (schedules, withQueue) => table(schedules, [
   ['Name', s => h('a.name', {href: runsOf(s), title: 'Show the last runs'}, s.name)],
   withQueue && ['Queue', s => h('a', {href: href('queue', {name: s.queue})}, s.queue)],
-  ['Schedule', s => mono(s.schedule)],
+  ['Schedule', s => [mono(s.schedule), s.stored && [' ', badge('stored')]]],
   ['Last tick', s => when(s.last_tick)],
   ['Last outcome', lastOutcome],
   ['Next tick', nextTick],

@@ -33,7 +33,11 @@ export default {
   load: ({queue, name}) => get('schedule', {queue, name}),
   tools: ({schedule: s}) => [s.paused && badge('paused', 'warn'), scheduleActions(s)],
   view: ({schedule: s, rows}) => [
-    card('Details', {}, facts([['Schedule', mono(s.schedule)], ['Last tick', when(s.last_tick)], ['Next tick', nextTick(s)]])),
+    card('Details', {}, facts([
+      ['Schedule', mono(s.schedule)],
+      ['Kind', s.stored ? 'Stored: the cluster ticks it' : 'Registered: a program must run it'], ['Fair key', s.fair_key],
+      ['Last tick', when(s.last_tick)], ['Next tick', nextTick(s)],
+    ])),
     runTable(s.queue, rows),
   ],
 };
