@@ -2,6 +2,9 @@ package machine
 
 import (
 	"fmt"
+	"math"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,8 +42,14 @@ func (r storedRig) watched(op command.Op, body command.Message) command.Result {
 	twin := New()
 	require.NoError(r.t, twin.Restore(r.m.Encode()))
 	require.Equal(r.t, r.m.storedMemory(), twin.storedMemory())
-	require.ElementsMatch(r.t, r.m.DueCrons(r.wall(), 100), twin.DueCrons(r.wall(), 100))
+	require.Equal(r.t, allDueCrons(r.m, r.wall()), allDueCrons(twin, r.wall()))
 	return out.Answers[0].Result
+}
+
+func allDueCrons(m *Machine, wall int64) []command.DueCron {
+	due := m.DueCrons(wall, math.MaxInt)
+	slices.SortFunc(due, func(a, b command.DueCron) int { return strings.Compare(a.Name, b.Name) })
+	return due
 }
 
 func storedEveryTenSeconds(name string, c command.CatchUp, task command.TaskSpec) *command.PutCron {

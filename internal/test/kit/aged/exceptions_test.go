@@ -23,6 +23,11 @@ var exceptions = []exception{
 		[]string{"o.values.LeadingFields(", "o.hidden.LeadingFields("}, []string{"&m.Queue", "&m.MaxReady", "&m.Retention", "&m.MaxCrashes", "&m.DeadRetention"},
 		"these settings cannot be overridden",
 	},
+	{
+		[]string{"e.stored.Fields("}, []string{"&m.Delay", "&m.Deadline", "&m.After", "&m.Carry", "&rare"},
+		"the task of a stored schedule names no time and no other task",
+	},
+	{[]string{"task.go"}, []string{"m.Debounce.Fields(k)", "m.Grouping.Fields(k)", "&m.Gated"}, "only stored schedules keep a TaskSpec, and without these"},
 	{[]string{"m.Filter.Fields("}, []string{"&none"}, "a filter with a text has its states after the text, and none here"},
 	{[]string{"fields.go"}, []string{"&t.blames"}, "only versions 1 to 4 add to it"},
 	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
