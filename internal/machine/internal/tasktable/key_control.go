@@ -61,7 +61,7 @@ func (t *Table) controlKeyGrowth(m *command.ControlKey) (more uint64) {
 // deleteKey does one part of a deletion. The schedules go first, so that no tick adds a task behind it.
 func (t *Table) deleteKey(a *table.Step, q *queue, m *command.ControlKey) command.KeyDeletion {
 	most := sweepSlices * t.limit.BatchSize()
-	answer := command.KeyDeletion{UpTo: m.UpTo}
+	answer := command.KeyDeletion{UpTo: m.UpTo, Left: t.removeKeySchedules(a, q, m.Key, most)}
 	if !answer.Left {
 		answer.UpTo = cmp.Or(m.UpTo, command.TaskID(a.NewID()))
 		t.deleteKeyTasks(a, q.findAccount(m.Key), most, &answer)
