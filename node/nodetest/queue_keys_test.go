@@ -95,12 +95,14 @@ func TestAReservationPausesItsKey(t *testing.T) {
 func TestAFullKeyRefusesNoCallerOfAnotherKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		q := leaveQueue(t, nodetest.Single(t), "jobs", workqueue.Config{MaxReadyPerKey: 100})
+		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: 5 * time.Millisecond}))
+		q := leaveQueue(t, c.Node(0), "jobs", workqueue.Config{MaxReadyPerKey: 100})
 		submit(t, q, 100, workqueue.FairKey("noisy"))
 
 		var callers sync.WaitGroup
 		for i := range 400 {
 			callers.Go(func() {
+				time.Sleep(time.Duration(i) * 100 * time.Microsecond)
 				if i%4 == 3 {
 					assert.NoError(t, errorOf(q.Submit(t.Context(), "", workqueue.FairKey("quiet"))))
 					return
