@@ -32,6 +32,7 @@ func labelledQueues(all []QueueReport) []QueueReport {
 		rest.Expired += q.Expired
 		rest.LostTogether += q.LostTogether
 		rest.Groups += q.Groups
+		rest.Throttled += q.Throttled
 		rest.Overridden, rest.PercentFull = rest.Overridden || q.Overridden, max(rest.PercentFull, q.PercentFull)
 		rest.Paused, rest.Oldest = rest.Paused || q.Paused, max(rest.Oldest, q.Oldest)
 	}

@@ -43,6 +43,8 @@ var actions = map[string]action{
 	"queue.delete":      (*dashboard).deleteQueue,
 	"queue.override":    (*dashboard).overrideQueue,
 	"queue.reset":       (*dashboard).resetQueue,
+	"fairkey.pause":     (*dashboard).pauseFairKey,
+	"fairkey.resume":    (*dashboard).resumeFairKey,
 	"schedule.remove":   (*dashboard).removeSchedule,
 	"schedule.pause":    (*dashboard).pauseSchedule,
 	"schedule.resume":   (*dashboard).resumeSchedule,

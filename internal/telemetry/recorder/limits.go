@@ -46,6 +46,13 @@ func (q *Queue) RefuseCheckpoint() {
 // CheckpointsRefused returns the count of RefuseCheckpoint, and when it last grew.
 func (q *Queue) CheckpointsRefused() (n uint64, last time.Time) { return q.checkpointsRefused.read() }
 
+// RefuseAtKeyCap counts a submit that the cap of a fair key has refused.
+func (q *Queue) RefuseAtKeyCap() {
+	if q != nil {
+		q.KeyFull.Add(1)
+	}
+}
+
 // TrackDead adds a source for DeadPercent.
 func (q *Queue) TrackDead(percent func() int) (untrack func()) {
 	if q == nil {

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +24,7 @@ func queuesCommand(a *app) *cobra.Command {
 		Short: "List, pause, throttle and delete durable queues and their schedules",
 	},
 		queuesListCommand(a), queuesShowCommand(a), queuesPauseCommand(a), queuesResumeCommand(a), queuesDeleteCommand(a),
-		queuesSetCommand(a), queuesResetCommand(a),
+		queuesSetCommand(a), queuesResetCommand(a), queuesKeysCommand(a),
 		schedulesListCommand(a, "schedules"), schedulesRemoveCommand(a, "unschedule"))
 }
 
@@ -101,10 +103,15 @@ func queuesListCommand(a *app) *cobra.Command {
 }
 
 func queuesShowCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var key string
+	cmd := &cobra.Command{
 		Use: "show QUEUE", Short: "Show a queue with its settings, workers and schedules",
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if key != "" {
+				return a.showFairKey(ctx, in, args[0], key)
+			}
+
 			q, err := in.Queue(ctx, args[0])
 			if err != nil {
 				return err
@@ -116,6 +123,7 @@ func queuesShowCommand(a *app) *cobra.Command {
 			if q.Undecodable > 0 {
 				facts.add("Undecodable", cell{fmt.Sprint(q.Undecodable), red})
 			}
+			addIfSet(facts, "Throttled", q.Throttled)
 			addIfSet(facts, "Expired", q.Expired)
 			addIfSet(facts, "Oldest attempt", q.OldestRunning)
 			facts.add("Max ready", s.MaxReady)
@@ -135,6 +143,8 @@ func queuesShowCommand(a *app) *cobra.Command {
 			return a.printSchedules(q, q.Crons, queuesTable(q.Queue), facts, workers)
 		})),
 	}
+	addFairKeyFlag(cmd, &key, "show this fair `key` instead, with the limits that apply to it")
+	return cmd
 }
 
 type pauseResult struct {
@@ -143,29 +153,50 @@ type pauseResult struct {
 }
 
 func queuesPauseCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var key string
+	var length time.Duration
+	cmd := &cobra.Command{
 		Use: "pause QUEUE", Short: "Start no further task; those that workers have go on",
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			switch timed := a.flags.Changed("for"); {
+			case timed && key == "":
+				return usageErrorf("--for needs --key: the pause of a whole queue lasts until 'queues resume'")
+			case timed && length <= 0:
+				return usageErrorf("--for must be above 0: leave it out to pause until 'queues resume'")
+			case key != "":
+				return a.pauseFairKey(ctx, in, args[0], key, cmp.Or(length, inspect.Indefinitely))
+			}
+
 			if err := in.Pause(ctx, args[0]); err != nil {
 				return err
 			}
 			return a.printLine(pauseResult{args[0], true}, "Paused %s.", display.Quote(args[0]))
 		})),
 	}
+	addFairKeyFlag(cmd, &key, "pause only this fair `key`")
+	cmd.Flags().DurationVar(&length, "for", 0, "how long the key is paused; a longer pause stays (default indefinitely)")
+	return cmd
 }
 
 func queuesResumeCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var key string
+	cmd := &cobra.Command{
 		Use: "resume QUEUE", Short: "End a pause",
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if key != "" {
+				return a.resumeFairKey(ctx, in, args[0], key)
+			}
+
 			if err := in.Resume(ctx, args[0]); err != nil {
 				return err
 			}
 			return a.printLine(pauseResult{args[0], false}, "Resumed %s.", display.Quote(args[0]))
 		})),
 	}
+	addFairKeyFlag(cmd, &key, "end the pause of this fair `key`; without it, paused keys stay so")
+	return cmd
 }
 
 // hasGrown reports whether a queue has more to lose than it had.
@@ -175,10 +206,15 @@ func hasGrown(before, now *inspect.Queue) bool {
 
 func queuesDeleteCommand(a *app) *cobra.Command {
 	var force bool
+	var key string
 	cmd := &cobra.Command{
-		Use: "delete QUEUE", Aliases: []string{"del", "rm"}, Short: "Delete a queue that has no workers",
+		Use: "delete QUEUE", Aliases: []string{"del", "rm"}, Short: "Delete a queue that has no workers, or one fair key",
 		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if key != "" {
+				return a.deleteFairKey(ctx, in, args[0], key)
+			}
+
 			looking, cancel := a.bounded(ctx)
 			q, err := in.Queue(looking, args[0])
 			cancel()
@@ -217,5 +253,6 @@ func queuesDeleteCommand(a *app) *cobra.Command {
 	}
 
 	cmd.Flags().BoolVar(&force, "force", false, "also if it has unfinished tasks, dead tasks or schedules")
+	addFairKeyFlag(cmd, &key, "delete only this fair `key`, with all its tasks, schedules and limits; workers may run")
 	return cmd
 }

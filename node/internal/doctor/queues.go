@@ -26,7 +26,7 @@ func (d *Doctor) readQueues(ctx context.Context, e *examination) error {
 	if err := inside.AllQueues(ctx, d.node, e.State); err != nil {
 		return err
 	}
-	return cmp.Or(d.readBacklogs(ctx, e), d.readGroups(ctx, e), d.readSchedules(ctx, e))
+	return cmp.Or(d.readBacklogs(ctx, e), d.readFairKeys(ctx, e), d.readGroups(ctx, e), d.readSchedules(ctx, e))
 }
 
 // readBacklogs asks why the ready tasks of queues wait.
@@ -40,6 +40,8 @@ func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 	for _, q := range queues {
 		if q.Undecodable > 0 || q.Oldest > longWait {
 			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
+			// Throttled tasks are listed as ready, but do not say why the others wait.
+			page.Tasks = slices.DeleteFunc(page.Tasks, func(t inspect.Task) bool { return t.Throttled })
 			pooled := q.Running == 0 && q.Workers > 0 && len(hidden.Of(d.node.Queues()).PoolNodes(ctx, q.Name)) > 0
 			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks, pooled: pooled}
 		}
@@ -56,6 +58,7 @@ func (e *examination) checkQueues() {
 		}
 		e.checkQueue(q, e.backlogs[q.Name], crashing)
 		e.checkQueueLimits(q)
+		e.checkFairKeys(q.Name)
 	}
 }
 

@@ -98,7 +98,7 @@ func (in *Inspector) Limiter(ctx context.Context, name, start string, most int) 
 
 // ParseLimiterLimit reads a rate such as "100/day", and a burst that defaults to the rate's number.
 func ParseLimiterLimit(rate, burst string) (limit.Limit, error) {
-	r, err := parseRate(rate)
+	r, err := parseRate("rate", rate)
 	if err != nil || r.Per == 0 {
 		return limit.Limit{}, invalid("rate %s: give a whole number without separators and a period, such as 10/s, 100/5m or 1000/day", display.Quote(rate))
 	}

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -16,7 +17,12 @@ type Limits struct {
 	ConcurrencyPerKey string `json:"concurrency_per_key"`
 	Rate              string `json:"rate"` // such as "10/s", "100/5m" or "unlimited"
 	Burst             string `json:"burst"`
+	RatePerKey        string `json:"rate_per_key"`
+	BurstPerKey       string `json:"burst_per_key"`
+	MaxReadyPerKey    string `json:"max_ready_per_key"`
 }
+
+const burstPerKey = "burst per key"
 
 func (l Limits) parse() (o workqueue.Overrides, err error) {
 	if o.Concurrency, err = parseLimit("concurrency", l.Concurrency); err != nil {
@@ -25,17 +31,33 @@ func (l Limits) parse() (o workqueue.Overrides, err error) {
 	if o.ConcurrencyPerKey, err = parseLimit("concurrency per key", l.ConcurrencyPerKey); err != nil {
 		return o, err
 	}
-	if o.Rate, err = parseRate(l.Rate); err != nil {
+	if o.MaxReadyPerKey, err = parseLimit("max ready per key", l.MaxReadyPerKey); err != nil {
 		return o, err
 	}
-	switch o.Rate.Burst, err = parseLimit("burst", l.Burst); {
-	case err != nil:
-	case o.Rate.Burst != 0 && o.Rate.Per == 0:
-		err = invalid("a burst needs a rate, such as 10/s")
-	case o == workqueue.Overrides{}:
-		err = invalid("give a rate, a concurrency or a concurrency per key")
+	if o.Rate, err = parseRateAndBurst("", l.Rate, l.Burst); err != nil {
+		return o, err
 	}
-	return o, err
+	if o.RatePerKey, err = parseRateAndBurst(" per key", l.RatePerKey, l.BurstPerKey); err != nil {
+		return o, err
+	}
+
+	if o == (workqueue.Overrides{}) {
+		return o, invalid("give a rate, a concurrency or a limit per key")
+	}
+	return o, nil
+}
+
+// parseRateAndBurst reads a rate with its burst. scope follows their names in an error.
+func parseRateAndBurst(scope, rate, burst string) (r workqueue.Rate, err error) {
+	if r, err = parseRate("rate"+scope, rate); err != nil {
+		return r, err
+	}
+
+	r.Burst, err = parseLimit("burst"+scope, burst)
+	if r.Burst != 0 && r.Per == 0 {
+		return r, invalid("a burst%s needs a rate%s, such as 10/s", scope, scope)
+	}
+	return r, err
 }
 
 func parseLimit(what, text string) (int, error) {
@@ -57,9 +79,9 @@ var ratePeriods = map[string]time.Duration{
 	"h": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "1d": 24 * time.Hour, "day": 24 * time.Hour,
 }
 
-func parseRate(text string) (r workqueue.Rate, err error) {
+func parseRate(what, text string) (r workqueue.Rate, err error) {
 	starts, period, hasPeriod := strings.Cut(text, "/")
-	r.Starts, err = parseLimit("rate", starts)
+	r.Starts, err = parseLimit(what, starts)
 	counted := r.Starts != 0 && r.Starts != workqueue.Unlimited
 	if err == nil && !counted && !hasPeriod {
 		return r, nil
@@ -70,8 +92,8 @@ func parseRate(text string) (r workqueue.Rate, err error) {
 		r.Per, err = time.ParseDuration(period)
 	}
 	if err != nil || r.Per <= 0 || !counted {
-		return r, invalid(`rate %s: give the starts and a period with its unit, such as 10/s, 100/5m or 1000/day, or "unlimited"; `+
-			"to start no tasks, pause the queue", display.Quote(text))
+		return r, invalid(`%s %s: give the starts and a period with its unit, such as 10/s, 100/5m or 1000/day, or "unlimited"; `+
+			"to start no tasks, pause the queue", what, display.Quote(text))
 	}
 	return r, nil
 }
@@ -83,7 +105,13 @@ func (in *Inspector) Override(ctx context.Context, queue string, l Limits) error
 		return err
 	}
 	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error {
-		if err := checkDefaultBurst(ctx, q, o.Rate); err != nil {
+		stats, err := q.Stats(ctx)
+		if err != nil {
+			return err
+		}
+
+		old := stats.Settings
+		if err := cmp.Or(checkDefaultBurst("burst", old.Rate, o.Rate), checkDefaultBurst(burstPerKey, old.RatePerKey, o.RatePerKey)); err != nil {
 			return err
 		}
 		return q.Override(ctx, o)
@@ -91,18 +119,14 @@ func (in *Inspector) Override(ctx context.Context, queue string, l Limits) error
 }
 
 // checkDefaultBurst refuses a rate without a burst if its default would replace a smaller burst that was chosen.
-func checkDefaultBurst(ctx context.Context, q *workqueue.Queue[rawPayload], to workqueue.Rate) error {
+func checkDefaultBurst(what string, old, to workqueue.Rate) error {
 	if to.Per == 0 || to.Burst != 0 {
 		return nil
 	}
-	stats, err := q.Stats(ctx)
-	if err != nil {
-		return err
-	}
-	old := stats.Settings.Rate
-	chosen := old.Starts > 0 && old.Burst < defaultBurst(old)
+
+	chosen := old.Per > 0 && old.Burst < defaultBurst(old)
 	if burst := defaultBurst(to); chosen && burst > old.Burst {
-		return invalid("the burst would rise from %d to %d: give the burst too", old.Burst, burst)
+		return invalid("the %s would rise from %d to %d: give the %s too", what, old.Burst, burst, what)
 	}
 	return nil
 }
@@ -120,8 +144,13 @@ type Overridden struct {
 	Concurrency       bool `json:"concurrency"`
 	ConcurrencyPerKey bool `json:"concurrency_per_key"`
 	Rate              bool `json:"rate"`
+	RatePerKey        bool `json:"rate_per_key"`
+	MaxReadyPerKey    bool `json:"max_ready_per_key"`
 }
 
 func overriddenBy(o workqueue.Overrides) Overridden {
-	return Overridden{o.Concurrency != 0, o.ConcurrencyPerKey != 0, o.Rate.Starts != 0}
+	return Overridden{
+		Concurrency: o.Concurrency != 0, ConcurrencyPerKey: o.ConcurrencyPerKey != 0, Rate: o.Rate.Starts != 0,
+		RatePerKey: o.RatePerKey.Starts != 0, MaxReadyPerKey: o.MaxReadyPerKey != 0,
+	}
 }

@@ -35,7 +35,13 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 	case command.WaitRetry:
 		return workqueue.WaitRetry, fmt.Sprintf("Attempt %d failed, and the next one is due at %s.", t.Attempts, until)
 	case command.WaitPaused:
-		return workqueue.WaitPaused, "The queue is paused."
+		switch {
+		case !w.OfKey:
+			return workqueue.WaitPaused, "The queue is paused."
+		case w.Until == 0:
+			return workqueue.WaitPaused, fmt.Sprintf("Its fair key %s is paused indefinitely.", display.Quote(t.FairKey))
+		}
+		return workqueue.WaitPaused, fmt.Sprintf("Its fair key %s is paused until %s.", display.Quote(t.FairKey), until)
 	case command.WaitAffinity:
 		return workqueue.WaitAffinity, fmt.Sprintf("No worker has the labels that it requires: %s.", display.Text(strings.Join(w.Labels, ", ")))
 	case command.WaitUndecodable:
@@ -49,6 +55,9 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 	case command.WaitRestore:
 		return workqueue.WaitRestore, fmt.Sprintf("A backup was restored, and no task starts until the earlier leases end at %s.", until)
 	case command.WaitRate:
+		if w.OfKey {
+			return workqueue.WaitRate, fmt.Sprintf("The rate limit of its fair key %s allows the next start at %s.", display.Quote(t.FairKey), until)
+		}
 		return workqueue.WaitRate, fmt.Sprintf("The queue's rate limit allows the next start at %s.", until)
 	case command.WaitSuspect:
 		if w.Until != 0 {

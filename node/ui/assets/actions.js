@@ -19,6 +19,7 @@ const working = new Set();
 // A button takes the place of its opposite, and so keeps the focus.
 const OPPOSITES = new Map([
   ['queue.resume', 'queue.pause'], ['schedule.resume', 'schedule.pause'], ['shards.undrain', 'shards.drain'], ['shard.unpin', 'shard.pin'],
+  ['fairkey.resume', 'fairkey.pause'],
 ]);
 
 function say(text, tone) {

@@ -15,6 +15,9 @@ func (b *submitter) land(f *flight, r *reply, part int) {
 	b.full.note(f, r, part, now)
 	b.mu.Unlock()
 
+	if r.err == nil && atKeyCap(r.results[part]) {
+		b.queue.Metrics.RefuseAtKeyCap()
+	}
 	deliver(f.subs, r, part)
 }
 

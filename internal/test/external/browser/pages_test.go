@@ -34,6 +34,7 @@ func TestEveryPageAndAction(t *testing.T) {
 		{"locks", locks}, {"elections", elections}, {"sessions", sessions}, {"tasks", tasks}, {"queues", queues},
 		{"steals", steals}, {"sagas", sagas}, {"saga repairs", sagaRepairs}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
 		{"sites", sites}, {"groups", groups}, {"limiters", limiters}, {"shards", shards}, {"transactions", transactions},
+		{"fair keys", fairKeys},
 	} {
 		t.Run(page.name, func(t *testing.T) { page.test(t, b.in(t), nodes) })
 	}

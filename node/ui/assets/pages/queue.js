@@ -1,6 +1,7 @@
 import {action} from '../actions.js';
 import {get} from '../api.js';
 import {h} from '../dom.js';
+import {fairKeyCard, limitText, rateText} from '../fairkeys.js';
 import {count, nanos, plural} from '../format.js';
 import {heatmap} from '../heatmap.js';
 import {queueCharts} from '../queuecharts.js';
@@ -28,18 +29,20 @@ function loadSteals(name) {
 const figures = q => stats([
   ['Ready', count(q.ready), q.oldest_ns ? `the oldest for ${nanos(q.oldest_ns)}` : 'none is waiting'],
   ['Running', count(q.running), q.nodes && `${plural(q.nodes.length, 'node')} with workers`, q.nodes?.length === 0 && q.ready > 0 && 'warn'],
-  ['Later', count(q.scheduled + q.retry + q.waiting), `${count(q.retry)} to retry`],
+  ['Later', count(q.scheduled + q.retry + q.waiting), `${count(q.retry)} to retry` + (q.throttled ? `, ${count(q.throttled)} throttled` : '')],
   ['Succeeded', count(q.succeeded), 'in total'],
   ['Dead letters', count(q.dead), `${count(q.failed)} failed in total`, q.dead > 0 && 'bad'],
 ]);
 
 function settings({settings: s, undecodable}) {
-  const limit = n => n > 0 && n < 2 ** 53 ? count(n) : 'unlimited';
   const marked = (name, text) => [text, s.overridden?.[name] && [' ', badge('overridden', 'warn')]];
   return s && facts([
-    ['Concurrency', marked('concurrency', limit(s.concurrency))], ['Per fair key', marked('concurrency_per_key', limit(s.concurrency_per_key))],
-    ['Rate', marked('rate', s.rate_starts > 0 && s.rate_per_ns > 0 ? `${count(s.rate_starts)} per ${nanos(s.rate_per_ns)}` : 'unlimited')],
-    ['Capacity', s.max_ready > 0 && limit(s.max_ready)],
+    ['Concurrency', marked('concurrency', limitText(s.concurrency))],
+    ['Concurrency per key', marked('concurrency_per_key', limitText(s.concurrency_per_key))],
+    ['Rate', marked('rate', rateText({starts: s.rate_starts, per_ns: s.rate_per_ns}))],
+    ['Rate per key', marked('rate_per_key', rateText(s.rate_per_key))],
+    ['Capacity', s.max_ready > 0 && limitText(s.max_ready)],
+    ['Capacity per key', marked('max_ready_per_key', limitText(s.max_ready_per_key))],
     ['Max attempts', s.max_attempts > 0 && count(s.max_attempts)], ['Timeout', s.timeout_ns > 0 && nanos(s.timeout_ns)],
     ['Retention', s.retention_ns > 0 && nanos(s.retention_ns)], ['Dead letters kept', s.dead_retention_ns > 0 && nanos(s.dead_retention_ns)],
     ['Undecodable', undecodable > 0 && badge(count(undecodable), 'bad')],
@@ -53,6 +56,7 @@ const limitTools = q => [
     fields: [
       ['concurrency', 'Concurrency'], ['concurrency_per_key', 'Concurrency per fair key'],
       ['rate', 'Rate', 'such as 10/s or 100/5m'], ['burst', 'Burst of the rate'],
+      ['rate_per_key', 'Rate per fair key'], ['burst_per_key', 'Burst per fair key'], ['max_ready_per_key', 'Capacity per fair key'],
     ],
   }),
   q.settings.overridden && action('Reset', 'queue.reset', {name: q.name},
@@ -81,7 +85,8 @@ async function loadTasks(q, params) {
   }
 
   // A list of a state that no task has would read the whole queue.
-  const tasks = filter.state === 'scheduled' ? q.scheduled + q.retry : q[filter.state];
+  const listedAs = {scheduled: q.scheduled + q.retry, ready: q.ready + (q.blocked ?? 0) + (q.throttled ?? 0)};
+  const tasks = listedAs[filter.state] ?? q[filter.state];
   if (q.volatile || tasks === 0) return {filter};
   const request = {queue: q.name, state: statesOf(filter.state), after, order};
   return {filter, ...await get('tasks', request).catch(error => ({error}))};
@@ -125,5 +130,6 @@ export default {
     queueCharts(q.name, q),
     q.settings && h('div.split.top', workerCard(q), h('div.page', card('Settings', {tools: limitTools(q)}, settings(q)))),
     stealCard(),
+    fairKeyCard(q),
   ],
 };
