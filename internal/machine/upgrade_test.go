@@ -143,6 +143,7 @@ func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
 		require.NoError(t, want.Restore(state))
 		require.Equal(t, len(listTasks(t, want)), len(listTasks(t, upgraded)))
 		separateDeadLetters(want, 0, 0)
+		raiseScheduleLimit(want, 0, 0)
 		require.Equal(t, want.Encode(), upgraded.Encode())
 	}
 }
