@@ -27,6 +27,7 @@ func fairKeys(t *testing.T, b *tab, nodes []*node.Node) {
 	b.actOnRow(key, "fairkey.pause")
 	b.see(rows, key+"fullpaused indefinitely")
 	b.see("[aria-label=Tasks] tbody tr", "is paused indefinitely") // no task counts as ready, but the tab lists them
+	b.wait("scrollTo(0, document.body.scrollHeight), scrollY > 0") // for the screenshot
 	b.inspected("fair keys")
 
 	b.click(rows+" a", key)
