@@ -2,6 +2,7 @@ package clients
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -115,8 +116,8 @@ func withoutKeyPauses(t *testing.T, a agent) agent {
 	rename := strings.NewReplacer("pauseKeyMs", "pauseKeyMs2", "retryAfterMs", "retryAfterMs2")
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: a.API})
 	proxy.ModifyResponse = func(r *http.Response) error {
-		defer r.Body.Close()
 		body, err := io.ReadAll(r.Body)
+		err = errors.Join(err, r.Body.Close())
 		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("submittedUnixMs"), []byte("somethingUnused"))))
 		return err
 	}
