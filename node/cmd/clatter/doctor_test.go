@@ -54,6 +54,9 @@ func advisedCommands(t *testing.T, name string) (lines []string) {
 				if fn, ok := call.Fun.(*ast.Ident); ok && fn.Name == "Command" {
 					lines = append(lines, doctor.Command(literal(call.Args[0]), slices.Repeat([]string{name}, len(call.Args)-1)...))
 				}
+				if fn, ok := call.Fun.(*ast.Ident); ok && fn.Name == "keyCommand" {
+					lines = append(lines, doctor.Command(literal(call.Args[0])+" --key acme", name))
+				}
 			}
 		}
 	}

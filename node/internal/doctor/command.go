@@ -22,6 +22,11 @@ func Command(verb string, args ...string) string {
 	return "'clatter " + verb[:flags] + ShellWords(args) + verb[flags:] + "'"
 }
 
+// keyCommand is Command for one fair key of a queue.
+func keyCommand(verb, queue, key string) string {
+	return Command(verb+" --key"+ShellWords([]string{key}), queue)
+}
+
 // WithFlags adds flags, which are the words of a command line, to each command in a finding's Action
 // that does more than print help.
 func WithFlags(action string, flags []string) string {

@@ -71,10 +71,6 @@ func (e *examination) checkFairKeys(queue string) {
 	}
 }
 
-func keyCommand(verb, queue, key string) string {
-	return Command(verb+" --key"+ShellWords([]string{key}), queue)
-}
-
 // otherKeys returns a sentence on the keys after the first, which a finding names.
 func otherKeys(keys []inspect.FairKey) string {
 	if len(keys) == 1 {
