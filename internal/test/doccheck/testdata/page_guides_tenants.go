@@ -74,12 +74,13 @@ func TestAShutdownDuringTheLastAttemptPausesNoKey(t *testing.T) {
 	})
 }
 
-func TestEraseLeavesNoTaskAndMayBeRepeated(t *testing.T) {
+func TestEraseLeavesNoTaskOrScheduleAndMayBeRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		openQueues(t, n)
 		_, err := deliveries.Submit(t.Context(), Delivery{}, workqueue.FairKey("a"))
 		require.NoError(t, err)
+		require.NoError(t, digests.PutCron(t.Context(), "a", workqueue.Every(time.Hour), Digest{}, workqueue.RunOnce, workqueue.FairKey("a")))
 
 		for range 2 {
 			require.NoError(t, erase(t.Context(), n, "a"))
@@ -87,5 +88,8 @@ func TestEraseLeavesNoTaskAndMayBeRepeated(t *testing.T) {
 		stats, err := deliveries.KeyStats(t.Context(), "a")
 		require.NoError(t, err)
 		require.Zero(t, stats)
+		schedules, err := digests.Crons(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, schedules)
 	})
 }
