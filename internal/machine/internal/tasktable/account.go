@@ -65,6 +65,7 @@ func (t *Table) openAccount(q *queue, key string) *account {
 		for pool := range q.accounts.held {
 			q.accounts.held[pool].oldestUnkeyed = q.keptIn(pool).First
 		}
+		t.countAccountBytes(q, accountsMemory)
 	}
 
 	c := &account{key: key}
@@ -85,11 +86,11 @@ func (t *Table) closeIfEmpty(q *queue, c *account) {
 	t.countAccountBytes(q, -accountMemory-int64(len(c.key)))
 	delete(q.accounts.byKey, c.key)
 	if len(q.accounts.byKey) == 0 {
-		q.accounts = nil
+		t.dropAccounts(q)
 	}
 }
 
-// dropAccounts removes the throttles of a queue that has no tasks and is being deleted.
+// dropAccounts removes all accounts of a queue, none of which has a task.
 func (t *Table) dropAccounts(q *queue) {
 	if q.accounts == nil {
 		return

@@ -146,7 +146,7 @@ func (t *Table) checkAccounts() error {
 }
 
 func (all *accounts) check() error {
-	var throttled, bytes uint64
+	throttled, bytes := uint64(0), uint64(accountsMemory)
 	alarms, throttles := 0, 0
 	for key, c := range all.byKey {
 		if err := c.check(); err != nil {
