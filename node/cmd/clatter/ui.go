@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/cmd/clatter/internal/agent"
 	"github.com/clatter-go/clatter/node/ui"
 )
 
@@ -47,7 +48,7 @@ no login, so every user of this machine has the same access.`,
 			}
 			log := slog.New(slog.NewTextHandler(a.stderr, nil))
 			handler := ui.Handler(n, ui.Config{Authorize: dashboardAccess(showValues, allowActions), LoopbackOnly: true, Record: true, Logger: log})
-			ctx, stop := serveHTTP(cmd.Context(), listener, handler, log)
+			ctx, stop := agent.ServeHTTP(cmd.Context(), listener, handler, log)
 			defer stop()
 			url := "http://" + listener.Addr().String() + "/"
 			if err := a.printLine(map[string]string{"url": url}, "The dashboard is at %s (press Ctrl-C to stop)", url); err != nil {

@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"errors"
@@ -33,7 +33,8 @@ var gatewayOnly = []string{
 	"export-read", "export-write", "export-queues", "export-services",
 }
 
-func (f *gatewayFlags) add(flags *pflag.FlagSet) {
+// add defines the flags, and returns their names.
+func (f *gatewayFlags) add(flags *pflag.FlagSet) []string {
 	c := &f.config
 	flags.StringVar(&c.Site, "site", "", "`name` of this cluster among the sites; it makes the agent a gateway")
 	flags.StringVar(&c.Listen, "site-listen", "127.0.0.1:"+defaultGatewayPort, "UDP `host:port` for traffic between gateways")
@@ -49,13 +50,13 @@ func (f *gatewayFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&c.Export.Write, "export-write", nil, "`prefixes` of keys, locks, elections and counters that they may change")
 	flags.StringArrayVar(&c.Export.Queues, "export-queues", nil, "`queues` that they may submit to")
 	flags.StringArrayVar(&c.Export.Services, "export-services", nil, "`services` that they may look up")
-	fromEnv(flags, append([]string{"site"}, gatewayOnly...)...)
+	return append([]string{"site"}, gatewayOnly...)
 }
 
 // gatewayConfig returns nil if the agent is no gateway.
-func (a *app) gatewayConfig(f *gatewayFlags) (*site.Config, error) {
-	if !a.given("site") {
-		if i := slices.IndexFunc(gatewayOnly, a.given); i >= 0 {
+func gatewayConfig(f *gatewayFlags, given func(flag string) bool) (*site.Config, error) {
+	if !given("site") {
+		if i := slices.IndexFunc(gatewayOnly, given); i >= 0 {
 			return nil, fmt.Errorf("--%s is for a gateway: name this site with --site", gatewayOnly[i])
 		}
 		return nil, nil
@@ -102,7 +103,8 @@ func splitCommas(lists []string) (all []string) {
 	return all
 }
 
-var errGatewayFlags = errors.New("the gateway cannot start")
+// ErrGatewayFlags is the cause of the context of [Duties.Start] if the gateway refuses its settings.
+var ErrGatewayFlags = errors.New("the gateway cannot start")
 
 var gatewayField = regexp.MustCompile(`(^| )(Site|Federation|Listen|Advertise|Join|SecretFile|Secret|TLS|Export\.[A-Z][a-z]+)\b`)
 
@@ -126,7 +128,7 @@ func gatewayError(err error) error {
 			return strings.Replace(match, field, flag, 1)
 		}))
 	}
-	return fmt.Errorf("%w: %s", errGatewayFlags, strings.Join(faults, "; "))
+	return fmt.Errorf("%w: %s", ErrGatewayFlags, strings.Join(faults, "; "))
 }
 
 // mirrorFlag is one element of --mirror.

@@ -1,6 +1,9 @@
-package main
+// Package agent runs what "clatter agent" does beside being a node: the gateway to other sites, mirrors, DNS and
+// HTTP. It also watches the node, and logs its readiness. Package sidecar serves the API.
+package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,65 +20,82 @@ import (
 	"github.com/clatter-go/clatter/node/site"
 )
 
-// dutyFlags say what an agent does beside being a node.
-type dutyFlags struct {
+// Flags say what an agent does beside being a node.
+type Flags struct {
 	dns      string
 	failover []string
 	mirrors  []string
 	gateway  gatewayFlags
 }
 
-func (f *dutyFlags) add(flags *pflag.FlagSet) {
+// Add defines the flags, and returns their names.
+func (f *Flags) Add(flags *pflag.FlagSet) []string {
 	flags.StringVar(&f.dns, "dns", "", "`host:port` for DNS questions about services, over UDP and TCP, without authentication")
 	flags.StringArrayVar(&f.failover, "dns-failover", nil, "`services` that DNS resolves to other sites while none is healthy here; * is all")
 	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`SITE:FROM=TO` copies a key prefix of another site to a local one; several are separated by commas")
-	fromEnv(flags, "dns", "dns-failover", "mirror")
-	f.gateway.add(flags)
+	return append(f.gateway.add(flags), "dns", "dns-failover", "mirror")
 }
 
-// duties are the checked dutyFlags.
-type duties struct {
+// Duties are the checked Flags.
+type Duties struct {
 	gateway  *site.Config // nil for none
 	mirrors  []mirrorFlag
-	udp      net.PacketConn // nil without --dns
+	dnsAddr  string         // "" without --dns
+	udp      net.PacketConn // nil before Listen, and without --dns
 	tcp      net.Listener
 	failover []string // services, or site.All
 }
 
-// prepareDuties runs before the node starts, so that a port in use does not restart a node in vain.
-func (a *app) prepareDuties(ctx context.Context, f *dutyFlags) (*duties, error) {
-	gateway, gatewayErr := a.gatewayConfig(&f.gateway)
+// Check returns the duties, or the first mistake in the flags. given reports whether the user has set a flag.
+func (f *Flags) Check(given func(flag string) bool) (*Duties, error) {
+	gateway, gatewayErr := gatewayConfig(&f.gateway, given)
 	mirrors, mirrorErr := parseMirrors(f.mirrors)
 	failover, failoverErr := parseFailover(f.failover, f.dns)
-	for _, err := range []error{gatewayErr, mirrorErr, failoverErr} {
-		if err != nil {
-			return nil, withExit(exitUsage, err)
+	if err := cmp.Or(gatewayErr, mirrorErr, failoverErr); err != nil {
+		return nil, err
+	}
+
+	if f.dns != "" {
+		if _, _, err := address.HostPort(f.dns); err != nil {
+			return nil, fmt.Errorf("--dns %s: %w", display.Quote(f.dns), err)
 		}
 	}
-	d := &duties{gateway: gateway, mirrors: mirrors, failover: failover}
-	if f.dns == "" {
-		return d, nil
-	}
-	_, _, err := address.HostPort(f.dns)
-	if err != nil {
-		return nil, usageErrorf("--dns %s: %w", display.Quote(f.dns), err)
-	}
-	if d.udp, d.tcp, err = dns.Listen(ctx, f.dns); err != nil {
-		return nil, fmt.Errorf("--dns: %w", err)
-	}
-	return d, nil
+	return &Duties{gateway: gateway, mirrors: mirrors, dnsAddr: f.dns, failover: failover}, nil
 }
 
-func (d *duties) close() {
+// Listen opens the ports for DNS. Call it before the node starts, so that a port in use does not restart a node in vain.
+func (d *Duties) Listen(ctx context.Context) (err error) {
+	if d.dnsAddr == "" {
+		return nil
+	}
+	if d.udp, d.tcp, err = dns.Listen(ctx, d.dnsAddr); err != nil {
+		return fmt.Errorf("--dns: %w", err)
+	}
+	return nil
+}
+
+// IsGateway reports whether the agent is a gateway of its site.
+func (d *Duties) IsGateway() bool { return d.gateway != nil }
+
+// DNSAddr returns the address at which the agent answers DNS, or "".
+func (d *Duties) DNSAddr() string {
+	if d.udp == nil {
+		return ""
+	}
+	return d.udp.LocalAddr().String()
+}
+
+// Close releases the ports of Listen.
+func (d *Duties) Close() {
 	if d.udp != nil {
 		_, _ = d.udp.Close(), d.tcp.Close() // dns.Serve has usually closed them
 	}
 }
 
-// start runs the duties until ctx ends, and wait returns after that. The returned context also ends
+// Start runs the duties until ctx ends, and wait returns after that. The returned context also ends
 // if the gateway or the DNS server fails. A mirror that fails is only logged, because another site
 // can cause that.
-func (d *duties) start(ctx context.Context, n *node.Node, log *slog.Logger) (_ context.Context, wait func()) {
+func (d *Duties) Start(ctx context.Context, n *node.Node, log *slog.Logger) (_ context.Context, wait func()) {
 	if d.gateway == nil && d.mirrors == nil && d.udp == nil {
 		return ctx, func() {}
 	}

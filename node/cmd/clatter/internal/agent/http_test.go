@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"bufio"
@@ -21,7 +21,7 @@ func TestTheHTTPServerBoundsItsClientsAndStillAnswersProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		pipes := ingresstest.New(t)
-		_, stop := serveHTTP(t.Context(), pipes, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, stop := ServeHTTP(t.Context(), pipes, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "ok")
 		}), slog.New(slog.NewTextHandler(&log, nil)))
 		defer stop()

@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 // httpLimits leaves room for a few headers of the largest size, which can take 30 times as much once parsed.
 var httpLimits = ingress.Limits{Conns: 1024, Bytes: 4 * http.DefaultMaxHeaderBytes}
 
-// serveHTTP serves handler within httpLimits until stop is called. The returned context also ends if the server fails.
-func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) (_ context.Context, stop func()) {
+// ServeHTTP serves handler within httpLimits until stop is called. The returned context also ends if the server fails.
+func ServeHTTP(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	server := &http.Server{
 		Handler: handler, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
