@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,10 +17,10 @@ func TestAnIdleWatchSurvivesErasure(t *testing.T) {
 		watch := c.unread(1, "Watch", `{"prefix":"users/"}`, alreadyReading())[0]
 		c.ok("Put", `{"key":"users/a"}`)
 		c.ok("Delete", `{"key":"users/a"}`)
-		time.Sleep(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 
 		c.ok("Put", `{"key":"users/b"}`)
-		time.Sleep(time.Second)
+		synctest.Sleep(time.Second)
 		require.Equal(t, []string{"users/a", "users/a", "users/b"}, watch.keys())
 	})
 }
