@@ -24,6 +24,7 @@ func (q *Queue[T]) PutCron(ctx context.Context, name string, s Schedule, payload
 	return q.core.putCron(ctx, name, s, c, opts, func() (spec, error) { return q.spec(ctx, payload, nil, opts) })
 }
 
+//go:noinline // or its closure is compiled again for each payload type
 func (q *queue) putCron(ctx context.Context, name string, s Schedule, c CatchUp, opts []TaskOption, encode func() (spec, error)) error {
 	return q.onCron("put cron", name, func(d *durable.Queue) error {
 		if _, err := q.checkCron(name, s, false, c, opts); err != nil {

@@ -25,6 +25,7 @@ func (q *Queue[T]) OverrideKey(ctx context.Context, key string, o Overrides) err
 	return q.core.OverrideKey(ctx, key, o)
 }
 
+//go:noinline // or its closure is compiled again for each payload type
 func (q *queue) OverrideKey(ctx context.Context, key string, o Overrides) error {
 	return q.onKey("override", key, func(d *durable.Queue) error {
 		if o.Rate != (Rate{}) || o.Concurrency != 0 {
@@ -50,6 +51,7 @@ func (q *Queue[T]) PauseKey(ctx context.Context, key string, d time.Duration) er
 	return q.core.PauseKey(ctx, key, d)
 }
 
+//go:noinline // or its closure is compiled again for each payload type
 func (q *queue) PauseKey(ctx context.Context, key string, d time.Duration) error {
 	return q.onKey("pause", key, func(source *durable.Queue) error {
 		if d <= 0 {
@@ -69,6 +71,7 @@ func (q *Queue[T]) ResumeKey(ctx context.Context, key string) error {
 	return q.core.ResumeKey(ctx, key)
 }
 
+//go:noinline // or its closure is compiled again for each payload type
 func (q *queue) ResumeKey(ctx context.Context, key string) error {
 	return q.onKey("resume", key, func(d *durable.Queue) error {
 		return d.ControlKey(ctx, "resume key", &command.ControlKey{Queue: q.name, Key: key, Action: command.KeyActionResume})
@@ -87,6 +90,7 @@ func (q *Queue[T]) DeleteKey(ctx context.Context, key string) error {
 	return q.core.DeleteKey(ctx, key)
 }
 
+//go:noinline // or its closure is compiled again for each payload type
 func (q *queue) DeleteKey(ctx context.Context, key string) error {
 	return q.onKey("delete", key, func(d *durable.Queue) error { return d.DeleteKey(ctx, key) })
 }
