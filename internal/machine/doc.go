@@ -33,8 +33,9 @@
 //  4. The snapshot. Each replicated table codes its own sections (sections.go, snapshot.go). A backup
 //     is a snapshot without sessions (backup.go, restore.go), and upgrade.go raises the cluster version.
 //
-// The tables are packages under internal. None of them imports this package or another table. One that
-// needs sessions declares a small interface for them, which adapters.go implements:
+// The tables are packages under internal. None of them imports this package or another table, except that
+// tasktable contains crontable. One that needs sessions declares a small interface for them, which
+// adapters.go implements:
 //
 //	locktable     locks, elections and semaphores
 //	fencetable    fences and the runs at them; waits.go has the requests that they share with locks
