@@ -84,6 +84,7 @@ var otherSizes = map[byte]size{
 	13:  {},                                      // the clock is one record
 	168: {},                                      // whether the memory limit is derived
 	169: {},                                      // the origin of the history is one number
+	195: {},                                      // the rounds of erasure are one record
 	150: {},                                      // the floor is one number
 
 	// A turn takes two or three bytes, so the largest buffer would need 100,000 more tasks. The section is

@@ -37,11 +37,12 @@ func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 		b.bootstrap,
 		b.restore, // early, because it replaces most tables
 		b.clockJumps,
+		b.erasureRounds,                // early, because a round drops history
 		b.cutRetention, b.omittedError, // early, because their low limits would drop results and history
 		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
 		b.keys, b.counters, b.onceKeys, b.limiters,
 		b.queues, b.tasks, b.lostTasks, b.suspectTasks, b.deadLetters, b.fairTasks, b.groups, b.openSweeps, b.supersededTask, b.schedules,
-		b.storedSchedules,
+		b.storedSchedules, b.throttles,
 		b.taskHistory, b.openSweepByText,
 		b.sessions, b.derivedMemory, b.arrival,
 		b.correctedTasks, b.wrongClock,

@@ -183,6 +183,13 @@ func (r *reader) queue(name string) {
 	for _, c := range stored.Crons {
 		r.note("stored schedule "+name+" "+c.Name, c.Schedule, c.Last, c.Ticked, c.FairKey)
 	}
+	var keys command.FairKeyList
+	r.query(command.Query{Kind: command.QueryFairKeys, Name: name}, &keys)
+	for _, k := range keys.Keys {
+		if k.PausedUntil != 0 || k.Override.Set != 0 {
+			r.note("fair key "+name+" "+k.Key, k.PausedUntil != 0, k.Override)
+		}
+	}
 	for q, more := (command.Query{Kind: command.QueryTasks, Name: name, Filter: everyTask}), true; more; {
 		var page command.TaskList
 		r.query(q, &page)

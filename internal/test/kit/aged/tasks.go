@@ -62,12 +62,20 @@ func (b *builder) queues() {
 			declaration.Set |= command.SetAttempt
 			declaration.Attempt = command.Allowance{Attempts: 7, Timeout: long}
 		}
+		if b.version >= version.KeyLimits {
+			declaration.Set |= command.SetPerKey
+			declaration.PerKey = perKey(1)
+		}
 		b.do(worker, command.OpQueue, &declaration)
 		b.do(worker, command.OpWant, &command.Want{Queue: queue, N: 2, Labels: labels, Reader: 1})
 		b.do(b.app, command.OpPause, &command.Pause{Queue: name("paused", i), Paused: true}) // there is no such queue
 	}
 	paced := name("queue", 0)
-	b.do(b.app, command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: settings(paced, 2), Set: command.Overridable})
+	override := command.OverrideQueue{QueueSettings: settings(paced, 2), Set: command.Overridable &^ command.SetPerKey}
+	if b.version >= version.KeyLimits {
+		override.Set, override.PerKey = command.Overridable, perKey(2)
+	}
+	b.do(b.app, command.OpOverrideQueue, &override)
 	b.do(b.open("paced"), command.OpWant, &command.Want{Queue: paced, N: 10})
 	b.submit(paced, make([]command.TaskSpec, 5)...)
 	for _, paused := range []bool{true, false, true} {
