@@ -41,6 +41,9 @@
 //	fencetable    fences and the runs at them; waits.go has the requests that they share with locks
 //	tasktable     queues and tasks
 //	crontable     schedules
+//	fairkeys      the counts, limits and pauses of the fair keys of tasks
+//	queuesettings defaults and overrides of queues
+//	payloadtext   the search in payloads
 //	limittable    rate limiters
 //	oncetable     the results of calls that carry a once key
 //	turntable     the order of transactions that contend for keys

@@ -62,8 +62,8 @@ type Queue struct {
 	runs       map[command.TaskID]*Schedule // by the tasks of their open runs
 }
 
-// NewQueue returns a queue without schedules.
-func (t *Table) NewQueue(name string) *Queue { return &Queue{table: t, name: name} }
+// NewQueue returns a queue without schedules, which must not be copied once it has any.
+func (t *Table) NewQueue(name string) Queue { return Queue{table: t, name: name} }
 
 // Len returns the number of schedules.
 func (q *Queue) Len() uint64 { return uint64(len(q.byName)) }

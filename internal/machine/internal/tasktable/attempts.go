@@ -25,14 +25,14 @@ func (l *leftAttempt) Fields(k *codec.Coder) {
 // noteDeparture is called for a declaration that ends. A worker's values were for its own attempts, and go with it.
 func (q *queue) noteDeparture(d *declaration) {
 	if last := q.all.Last; last != nil && !d.Worker && d.Attempt != (command.Allowance{}) {
-		q.left = leftAttempt{d.Attempt, last.id}
+		q.left = &leftAttempt{d.Attempt, last.id}
 	}
 }
 
 // declaredAttempt returns what applies to a task if neither it nor its worker sets anything.
 func (x *task) declaredAttempt() command.Allowance {
-	inForce, left := x.queue.settings.Attempt, &x.queue.left
-	if x.id > left.upTo {
+	inForce, left := x.queue.settings.Attempt, x.queue.left
+	if left == nil || x.id > left.upTo {
 		return inForce
 	}
 	return command.Allowance{Attempts: cmp.Or(inForce.Attempts, left.Attempts), Timeout: cmp.Or(inForce.Timeout, left.Timeout)}

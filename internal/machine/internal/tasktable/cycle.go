@@ -32,7 +32,7 @@ type cycleFinder map[*task]*waiters
 
 // waitersOf returns nil for a group that does not wait for its members.
 func (f cycleFinder) waitersOf(t *Table, group command.TaskID) *waiters {
-	final := t.byID.at(group)
+	final := t.byID.At(group)
 	if !final.collecting() {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (t *Table) findWaiters(final *task) *waiters {
 // dependents yields the tasks that wait directly for an unfinished one.
 func (t *Table) dependents(x *task) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
-		if final := t.byID.at(x.memberOf()); final.collecting() && !yield(final) {
+		if final := t.byID.At(x.memberOf()); final.collecting() && !yield(final) {
 			return
 		}
 		if x.lane != nil {
@@ -107,7 +107,7 @@ func (t *Table) holdsUp(w *waiters, l *lane, after []command.TaskID) bool {
 	}
 
 	for visited := 0; len(open) > 0 && visited < maxCycleSearch; open = open[1:] {
-		x := t.byID.at(open[0])
+		x := t.byID.At(open[0])
 		if w.tasks[open[0]] {
 			// Tasks are marked before their predecessors are visited, so the marks are wrong once a search succeeds.
 			clear(w.cleared)

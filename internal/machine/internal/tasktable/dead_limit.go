@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -80,8 +81,8 @@ func (t *Table) hasTooManyDead(q *queue) bool {
 // the most.
 func (q *queue) deadAdvice() string {
 	ofKey := ""
-	if h, _ := q.largestHolder(letterPool, byWeight); h != nil {
-		ofKey = fmt.Sprintf(`, %d of them of fair key "%s"`, h.size[byTasks], h.account.key)
+	if h := q.largestHolder(letterPool, fairkeys.ByWeight); h.Key != "" {
+		ofKey = fmt.Sprintf(`, %d of them of fair key "%s"`, h.Tasks, h.Key)
 	}
 	return fmt.Sprintf(`; dead tasks count too, and queue "%s" has %d%s: free them with 'clatter tasks redrive QUEUE --all' or 'clatter tasks purge QUEUE --all'`,
 		q.settings.Queue, q.shares[letterPool].tasks, ofKey)

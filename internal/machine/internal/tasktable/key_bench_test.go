@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
@@ -135,8 +133,7 @@ func BenchmarkHeapOfAKey(b *testing.B) {
 			d.run(command.OpControlKey, &command.ControlKey{Queue: "q", Key: fmt.Sprintf("tenant/%09d", i), Action: command.KeyActionOverride, Override: own})
 		}
 		used := heap() - before
-		require.Len(b, d.queues["q"].accounts.throttles, keys)
 		b.ReportMetric(used/keys, "B/key")
-		b.ReportMetric(used/float64(d.accountBytes), "of-estimate")
+		b.ReportMetric(used/float64(d.fairKeys.Memory()), "of-estimate")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -26,36 +27,36 @@ func (t *Table) controlKey(a *table.Step, m *command.ControlKey) command.Result 
 		return command.Result{Body: a.Encode(&answer, 16)}
 	}
 
-	c := t.openAccount(q, m.Key)
-	if m.Action == command.KeyActionPause {
-		t.pauseKey(a, q, c, m.For)
-		return command.Result{}
-	}
-
-	s := t.changeThrottle(q, c)
-	switch {
-	case m.Action == command.KeyActionResume:
-		s.paused = 0
-	case m.Override.Set == 0:
-		s.own = nil
+	switch c := t.openAccount(q, m.Key); m.Action {
+	case command.KeyActionPause:
+		pauseKey(a, c, m.For)
+	case command.KeyActionResume:
+		c.Resume(a.Now())
 	default:
-		s.own = new(m.Override)
+		c.Override(m.Override, a.Now())
 	}
-	t.review(a, q, c)
 	return command.Result{}
+}
+
+func pauseKey(a *table.Step, c *fairkeys.Account, d uint64) {
+	until := after(a, d)
+	if d >= command.Indefinitely {
+		until = fairkeys.Never
+	}
+	c.Pause(until, a.Now())
 }
 
 // controlKeyGrowth estimates the memory that a command would add. A known key counts as nothing, so that it can be
 // paused in a full cluster.
 func (t *Table) controlKeyGrowth(m *command.ControlKey) (more uint64) {
 	q := t.queues[m.Queue]
-	if !m.Stores() || q.findAccount(m.Key) != nil {
+	if !m.Stores() || q.keys().Find(m.Key) != nil {
 		return 0
 	}
 	if q == nil {
 		more = queueMemory
 	}
-	return more + accountMemory + throttleMemory + uint64(len(m.Key))
+	return more + fairkeys.AccountMemory + fairkeys.ThrottleMemory + uint64(len(m.Key))
 }
 
 // deleteKey does one part of a deletion. The schedules go first, so that no tick adds a task behind it.
@@ -64,38 +65,31 @@ func (t *Table) deleteKey(a *table.Step, q *queue, m *command.ControlKey) comman
 	answer := command.KeyDeletion{UpTo: m.UpTo, Left: t.removeKeySchedules(a, q, m.Key, most)}
 	if !answer.Left {
 		answer.UpTo = cmp.Or(m.UpTo, command.TaskID(a.NewID()))
-		t.deleteKeyTasks(a, q.findAccount(m.Key), most, &answer)
+		t.deleteKeyTasks(a, q.keys().Find(m.Key), most, &answer)
 	}
 
-	c := t.openAccount(q, m.Key)
-	s := t.changeThrottle(q, c)
-	if answer.Left { // the rest must not start, least of all those that the deleted ones have released
-		s.erasing = table.Later(a.Now(), sweepPatience)
+	if c := t.openAccount(q, m.Key); answer.Left { // the rest must not start, least of all those that were released
+		c.HoldForDeletion(table.Later(a.Now(), sweepPatience), a.Now())
 	} else {
-		s.own, s.paused, s.erasing, s.onTime = nil, 0, 0, 0
+		c.Reset(a.Now())
 	}
-	t.review(a, q, c)
 	return answer
 }
 
 // deleteKeyTasks forgets or stops up to most tasks of a key, and completes answer. c may be nil.
-func (t *Table) deleteKeyTasks(a *table.Step, c *account, most int, answer *command.KeyDeletion) {
-	if c == nil {
-		return
-	}
-
+func (t *Table) deleteKeyTasks(a *table.Step, c *fairkeys.Account, most int, answer *command.KeyDeletion) {
 	var part []*task // first, because the end of one changes others
-	for x := c.all.First; x != nil && x.id <= answer.UpTo; x = inAccount(x).Next {
-		switch {
+	for id := range c.Tasks() {
+		if id > answer.UpTo || answer.Left {
+			break
+		}
+		switch x := t.byID.At(id); {
 		case x.place == command.StateStopping:
 			answer.Stopping++
 		case len(part) == most:
 			answer.Left = true
 		default:
 			part = append(part, x)
-		}
-		if answer.Left {
-			break
 		}
 	}
 

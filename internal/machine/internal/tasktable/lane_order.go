@@ -33,7 +33,7 @@ func (t *Table) block(x *task) {
 // last insertion if it can, because a large redrive would otherwise take quadratic time.
 func (t *Table) blockedBefore(l *lane, id command.TaskID) (prev *task) {
 	next := l.blocked.First
-	if x := t.byID.at(l.inserted); x != nil && x.lane == l && x.place == command.StateBlocked && x.id < id {
+	if x := t.byID.At(l.inserted); x != nil && x.lane == l && x.place == command.StateBlocked && x.id < id {
 		next = x
 	}
 	for ; next != nil && next.id < id; next = next.mates.Next {

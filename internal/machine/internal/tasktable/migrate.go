@@ -45,7 +45,7 @@ func (t *Table) MigrateToThird() {
 func (t *Table) migrateLetter(x *task, untold map[command.TaskID]bool) {
 	if x.held() {
 		x.tie().after = slices.DeleteFunc(x.tie().after, func(id command.TaskID) bool {
-			y := t.byID.at(id)
+			y := t.byID.At(id)
 			return untold[id] || (y != nil && succeeded(y.place))
 		})
 		for _, id := range x.more.ties.after {

@@ -61,7 +61,7 @@ func (u *unique) memory() int64 { return uniqueMemory + int64(len(u.key)) }
 
 // hasFinished reports whether a task has finished, in which case it may also be forgotten.
 func (t *Table) hasFinished(id command.TaskID) bool {
-	x := t.byID.at(id)
+	x := t.byID.At(id)
 	return x == nil || x.place >= command.StateDone
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func (t *Table) runNow(a *table.Step, c *command.RunNow) command.Result {
-	x := t.byID.at(c.ID)
+	x := t.byID.At(c.ID)
 	switch {
 	case x == nil || x.queue.settings.Queue != c.Queue:
 		return command.Result{Code: command.NotFound}

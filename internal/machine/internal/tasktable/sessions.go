@@ -44,7 +44,7 @@ func (t *Table) CleanUp(a *table.Step, s *table.Session, more func() bool) (fini
 
 // CountQueues counts the queues that a session works at or configures.
 func (t *Table) CountQueues(id command.SessionID) int {
-	n := len(t.declarers.queues[id])
+	n := len(t.declarers.Of(id))
 	if o := t.owners[id]; o != nil {
 		n += len(o.workers)
 	}

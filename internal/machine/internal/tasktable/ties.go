@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -17,10 +18,7 @@ type ties struct {
 	next  []*task            // those that wait for it, in the order of their submits
 	own   *command.Allowance // nil if it has none
 
-	account   *account          // of its FairKey; nil if it has none
-	inAccount table.Links[task] // in account.all
-	inHolding table.Links[task] // in account.held, while it is finished
-
+	key        fairkeys.Member
 	untilStart bool // its unique key is free once it is assigned
 
 	members  *group         // nil unless it is the final task of a group
@@ -57,7 +55,7 @@ func (x *task) allow(own command.Allowance) {
 // group keeps a task's FairKey and UntilStart. Tasks that have neither take no room for them.
 func (t *Table) group(x *task, fairKey string, untilStart bool) {
 	if fairKey != "" {
-		x.tie().account = t.openAccount(x.queue, fairKey)
+		x.tie().key.Account = t.openAccount(x.queue, fairKey)
 	}
 	if untilStart {
 		x.tie().untilStart = true
@@ -68,7 +66,7 @@ func (t *Table) group(x *task, fairKey string, untilStart bool) {
 // forgotten one counts as cancelled: at cluster version 3, CheckSubmit can overlook it.
 func (t *Table) follow(x *task, after []command.TaskID) (broken failure) {
 	for _, id := range after {
-		y := t.byID.at(id)
+		y := t.byID.At(id)
 		if y == nil && id > x.id { // or a later task with that ID would become its predecessor in a snapshot
 			id = 0
 		}
@@ -107,7 +105,7 @@ func succeeded(s command.TaskState) bool {
 // watch has x told when a predecessor succeeds, even if either is dead in between. From version 3 on,
 // the list of a dead task thus has only predecessors that have not succeeded, including forgotten ones.
 func (t *Table) watch(x *task, id command.TaskID) {
-	if y := t.byID.at(id); t.third() && y != nil && (y.place < command.StateStopping || y.place == command.StateDead) {
+	if y := t.byID.At(id); t.third() && y != nil && (y.place < command.StateStopping || y.place == command.StateDead) {
 		y.tie().lead(x)
 	}
 }
@@ -118,7 +116,7 @@ func (t *Table) unwatch(x *task) {
 		return
 	}
 	for _, id := range x.more.ties.after {
-		y := t.byID.at(id)
+		y := t.byID.At(id)
 		if y == nil || y.more == nil || y.more.ties == nil {
 			continue
 		}
@@ -150,7 +148,7 @@ func (t *Table) wait(x *task) {
 	after := x.more.ties.after
 	x.more.ties.after = nil
 	t.follow(x, slices.DeleteFunc(after, func(id command.TaskID) bool {
-		return t.byID.at(id) == nil || t.byID.at(id).place >= command.StateStopping
+		return t.byID.At(id) == nil || t.byID.At(id).place >= command.StateStopping
 	}))
 }
 

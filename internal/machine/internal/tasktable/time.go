@@ -2,6 +2,7 @@ package tasktable
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -32,6 +33,8 @@ type moment struct {
 func (t *Table) moment(clock uint64, wall int64) moment {
 	return moment{wall, t.shared.Real.At(clock), clock}
 }
+
+func (now moment) ofKeys() fairkeys.Moment { return fairkeys.Moment{Wall: now.wall, Real: now.real} }
 
 // readyFor returns for how many ns a ready task has been ready.
 func (x *task) readyFor(now moment) uint64 {

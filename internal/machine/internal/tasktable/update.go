@@ -8,7 +8,7 @@ import (
 )
 
 func (t *Table) updateTask(a *table.Step, c *command.UpdateTask) command.Result {
-	x := t.byID.at(c.ID)
+	x := t.byID.At(c.ID)
 	switch {
 	case len(c.Payload) > command.MaxPayload:
 		return table.Invalid(fmt.Sprintf("a payload has at most %d bytes, not %d", command.MaxPayload, len(c.Payload)))
@@ -34,7 +34,7 @@ func (t *Table) updateTask(a *table.Step, c *command.UpdateTask) command.Result 
 
 // updateGrowth returns the bytes that an update adds.
 func (t *Table) updateGrowth(c *command.UpdateTask) uint64 {
-	if x := t.byID.at(c.ID); x != nil {
+	if x := t.byID.At(c.ID); x != nil {
 		return x.growth(c.Payload, x.carry())
 	}
 	return 0
@@ -51,7 +51,7 @@ func (t *Table) replaced(q *queue, s *command.TaskSpec) *task {
 	if !s.Replace || q == nil || q.uniques[s.Unique] == nil {
 		return nil
 	}
-	if x := t.byID.at(q.uniques[s.Unique].id); x != nil && x.place < command.StateRunning {
+	if x := t.byID.At(q.uniques[s.Unique].id); x != nil && x.place < command.StateRunning {
 		return x
 	}
 	return nil
@@ -131,7 +131,7 @@ func (t *Table) revise(a *table.Step, x *task, r *revision) {
 	if x.place != command.StateReady { // there, at is when it became ready
 		more.at = r.at
 	}
-	x.priority, more.deadline, more.corrected = r.priority, r.deadline, t.corrections.count()
+	x.priority, more.deadline, more.corrected = r.priority, r.deadline, t.corrections.Count()
 	if r.replace {
 		t.replacePayload(x, r)
 	}

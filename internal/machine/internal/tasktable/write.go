@@ -104,7 +104,7 @@ type taskWriter struct {
 // writeTasks writes all tasks: by queue and place, then by worker. Blocked tasks come last, because
 // a lane is known by its head.
 func (t *Table) writeTasks(k *codec.Coder, owners *ownerImage) {
-	k.Count(t.byID.n)
+	k.Count(t.byID.Len())
 	w := &taskWriter{k: k, image: new(table.Barrier).Freeze(k, writeTask)}
 	var queues []*queue
 	var newest command.TaskID

@@ -1,4 +1,4 @@
-package tasktable
+package payloadtext
 
 import (
 	"math"
@@ -29,16 +29,16 @@ func TestAPayloadIsSearchedByItsStringsAndIntegers(t *testing.T) {
 		"Müller": "Ms Müller", "long": strings.Repeat("x", 300) + "long", "bytes": []byte("some bytes"),
 		"Field": struct{ Field bool }{},
 	} {
-		require.True(t, payloadHas(slices.Concat(plain, encoded(t, value)), []byte(text), true), text)
-		require.False(t, payloadHas(plain, []byte(text), true), text)
+		require.True(t, Has(slices.Concat(plain, encoded(t, value)), []byte(text), true), text)
+		require.False(t, Has(plain, []byte(text), true), text)
 	}
 }
 
 func TestTheEncodingOfAPayloadIsNotItsText(t *testing.T) {
-	require.False(t, payloadHas(encoded(t, []int{'a', 'b'}), []byte("ab"), true))
-	require.False(t, payloadHas(encoded(t, []int{'1'}), []byte("1"), true))
-	require.False(t, payloadHas(encoded(t, []any{1.5, float32(1.5), time.Unix(0, 0)}), []byte("0"), true))
-	require.False(t, payloadHas(encoded(t, []int{47, 11}), []byte("4711"), true))
+	require.False(t, Has(encoded(t, []int{'a', 'b'}), []byte("ab"), true))
+	require.False(t, Has(encoded(t, []int{'1'}), []byte("1"), true))
+	require.False(t, Has(encoded(t, []any{1.5, float32(1.5), time.Unix(0, 0)}), []byte("0"), true))
+	require.False(t, Has(encoded(t, []int{47, 11}), []byte("4711"), true))
 }
 
 func TestAJSONPayloadIsSearchedAsItWasWritten(t *testing.T) {
@@ -48,18 +48,18 @@ func TestAJSONPayloadIsSearchedAsItWasWritten(t *testing.T) {
 	require.True(t, ok)
 	require.Equal(t, doc, string(text))
 
-	require.True(t, payloadHas(payload, []byte(`"order": 4711`), true))
-	require.False(t, payloadHas(payload, []byte("JSON"), true))
+	require.True(t, Has(payload, []byte(`"order": 4711`), true))
+	require.False(t, Has(payload, []byte("JSON"), true))
 }
 
 func FuzzPayloadSearch(f *testing.F) {
 	f.Add([]byte{0xdb, 0xff, 0xff, 0xff, 0xff, 'a'}, "a", int64(-1))
 	f.Add([]byte{0xc9, 0xff}, "47", int64(4711))
 	f.Fuzz(func(t *testing.T, data []byte, text string, n int64) {
-		payloadHas(data, []byte(text), true) // must end, and not panic
+		Has(data, []byte(text), true) // must end, and not panic
 
 		payload := encoded(t, []any{data, n, "<" + text + ">"})
-		require.True(t, payloadHas(payload, []byte(text), true))
-		require.True(t, payloadHas(payload, strconv.AppendInt(nil, n, 10), true))
+		require.True(t, Has(payload, []byte(text), true))
+		require.True(t, Has(payload, strconv.AppendInt(nil, n, 10), true))
 	})
 }

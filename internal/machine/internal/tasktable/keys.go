@@ -1,0 +1,164 @@
+package tasktable
+
+import (
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// keyed connects a queue with its fair keys.
+type keyed struct {
+	keys          *fairkeys.Keys
+	table         *Table
+	queue         *queue
+	oldestUnkeyed [fairkeys.Pools]*task // of the finished tasks
+}
+
+func (k *keyed) Settings() *command.QueueSettings { return &k.queue.settings }
+
+func (k *keyed) Changed(c *fairkeys.Account) {
+	n := k.queue.fair.tenants[c.Key]
+	k.queue.reorder(n, n.turn)
+}
+
+func (k *keyed) Assignable() { k.table.touch(k.queue) }
+
+func (k *keyed) Emptied() { k.queue.keyed = nil }
+
+// limitsKeys reports whether the rules of version.KeyLimits apply.
+func (t *Table) limitsKeys() bool { return t.shared.ClusterVersion >= version.KeyLimits }
+
+// keys returns nil if the queue has none, or is nil.
+func (q *queue) keys() *fairkeys.Keys {
+	if q == nil || q.keyed == nil {
+		return nil
+	}
+	return q.keyed.keys
+}
+
+// account returns nil for a task without a fair key.
+func (x *task) account() *fairkeys.Account {
+	if x.more == nil || x.more.ties == nil {
+		return nil
+	}
+	return x.more.ties.key.Account
+}
+
+// openAccount returns the account of a key, which it adds if there is none.
+func (t *Table) openAccount(q *queue, key string) *fairkeys.Account {
+	if q.keyed == nil {
+		q.keyed = &keyed{table: t, queue: q, oldestUnkeyed: [...]*task{resultPool: q.finished.First, letterPool: q.letters.First}}
+		q.keyed.keys = t.fairKeys.NewKeys(q.keyed)
+	}
+	return q.keyed.keys.Open(key)
+}
+
+// enroll adds a task to the lists that are in the order of the submits.
+func (x *task) enroll() {
+	x.queue.all.Push(x, inQueue)
+	if x.account() != nil {
+		x.more.ties.key.Enroll(x.id)
+	}
+}
+
+// unenroll undoes enroll for a task that is forgotten.
+func (x *task) unenroll() {
+	x.queue.all.Remove(x, inQueue)
+	if x.account() != nil {
+		x.more.ties.key.Unenroll()
+	}
+}
+
+// link follows a task into its queue's list of finished tasks.
+func (k *keyed) link(x *task) {
+	switch pool := x.pool(); {
+	case pool >= fairkeys.Pools:
+	case x.account() != nil:
+		x.more.ties.key.Link(pool)
+	case k.oldestUnkeyed[pool] == nil:
+		k.oldestUnkeyed[pool] = x
+	}
+}
+
+// unlink undoes link for a task that is still in its queue's list.
+func (k *keyed) unlink(x *task) {
+	switch pool := x.pool(); {
+	case pool >= fairkeys.Pools:
+	case x.account() != nil:
+		x.more.ties.key.Unlink(pool)
+	case k.oldestUnkeyed[pool] == x:
+		k.oldestUnkeyed[pool] = firstUnkeyed(x.mates.Next)
+	}
+}
+
+func firstUnkeyed(x *task) *task {
+	for x != nil && x.account() != nil {
+		x = x.mates.Next
+	}
+	return x
+}
+
+// countHeld adds a finished task to what its key holds if n is 1, and removes it if n is -1.
+func (x *task) countHeld(n int64, bytes uint64) {
+	if c := x.account(); c != nil && x.pool() < fairkeys.Pools {
+		c.CountHeld(x.pool(), n, bytes+taskRoom)
+	}
+}
+
+func (q *queue) largestHolder(pool int, by fairkeys.Measure) fairkeys.Holder {
+	s := &q.shares[pool]
+	return q.keys().Largest(pool, by, fairkeys.Size{fairkeys.ByTasks: s.tasks, fairkeys.ByWeight: s.weight()})
+}
+
+// victim returns the task that a limit drops from a pool of the queue, or nil if that is empty.
+func (t *Table) victim(q *queue, pool int, by fairkeys.Measure) *task {
+	switch h := q.largestHolder(pool, by); {
+	case !h.Large || !t.limitsKeys():
+		return q.keptIn(pool).First
+	case h.Key == "":
+		return q.keyed.oldestUnkeyed[pool]
+	default:
+		return t.byID.At(h.Oldest)
+	}
+}
+
+// ThrottleFields codes the pauses, overrides and rates of the fair keys. It follows the tasks and their turns.
+func (t *Table) ThrottleFields(k *codec.Coder) {
+	for _, q := range t.sortedQueues(k) {
+		if k.Reading {
+			q.keys().Read(k, func(key string) *fairkeys.Account { return t.openAccount(q, key) })
+		} else {
+			q.keys().Write(k)
+		}
+	}
+}
+
+// KeepThrottles is KeepSettings for the fair keys, and follows it. The restore has changed real time from was to now.
+func (t *Table) KeepThrottles(present *Table, was, now uint64) {
+	for name, q := range t.queues { // in any order: no queue depends on another
+		present.queues[name].keys().PassOn(func(key string) *fairkeys.Account { return t.openAccount(q, key) }, was, now)
+		q.keys().RateChanged() // the queue has the present settings now
+	}
+}
+
+func (t *Table) checkKeys() error {
+	var all []*fairkeys.Keys
+	for name, q := range t.queues {
+		if q.keyed == nil {
+			continue
+		}
+
+		all = append(all, q.keys())
+		if q.keyed.oldestUnkeyed != [...]*task{firstUnkeyed(q.finished.First), firstUnkeyed(q.letters.First)} {
+			return fmt.Errorf("tasks: the oldest finished task of %q without a key is not known", name)
+		}
+	}
+
+	return t.fairKeys.Check(all, func(id command.TaskID) (command.TaskState, int, uint64) {
+		x := t.byID.At(id)
+		return x.place, x.pool(), x.keptBytes() + taskRoom
+	})
+}
