@@ -83,3 +83,16 @@ func TestATaskThatWouldHoldUpTheGroupItWaitsForStaysDead(t *testing.T) {
 		require.Equal(t, want, r.redrive("q", id))
 	}
 }
+
+func TestAFullKeyTakesBackTheHeadOfItsOrderKey(t *testing.T) {
+	t.Parallel()
+	r := newTimedRig(t, version.OrderedRedrive)
+	r.limitKeys(command.PerKeySettings{MaxReady: 1})
+	spec := command.TaskSpec{FairKey: "a", OrderKey: "a"}
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
+	first, later := r.submit("q", spec), r.submit("q", spec)
+	r.end(first, command.End{How: command.EndDead})
+
+	require.Equal(t, command.SweepAnswer{Done: 1}, r.redrive("q"))
+	r.runInOrder(first, later)
+}

@@ -77,6 +77,25 @@ func TestANodeStartsNoTaskOfAKeyThatItsHandlerHasPaused(t *testing.T) {
 	}
 }
 
+func TestAHungHandlerBlocksItsKeyOnlyIfTheKeysOwnConcurrencyIsOne(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ ofQueue, own, starts int }{{4, 1, 1}, {1, 2, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			var starts atomic.Int32
+			cfg := workqueue.Config{Timeout: time.Second, ConcurrencyPerKey: c.ofQueue, MaxAttempts: 1}
+			q := handle(t, nodetest.Single(t), cfg, workqueue.Workers{N: 4}, func(context.Context, *workqueue.Task[string]) error {
+				starts.Add(1)
+				<-t.Context().Done()
+				return nil
+			})
+			require.NoError(t, q.OverrideKey(t.Context(), "a", workqueue.Overrides{ConcurrencyPerKey: c.own}))
+			submit(t, q, 3, workqueue.FairKey("a"))
+			time.Sleep(time.Minute)
+			require.EqualValues(t, c.starts, starts.Load())
+		})
+	}
+}
+
 func TestAReservationPausesItsKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
