@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -30,7 +31,7 @@ func TestEveryEndOfAnAttemptCanPauseItsKey(t *testing.T) {
 				task := c.reserveFor(time.Second).get("task.reservation")
 				for range 2 { // a repeat changes nothing
 					c.ok("FinishTask", `{"reservation":%q,%s,"pauseKeyMs":8000}`, task, end)
-					time.Sleep(time.Second)
+					synctest.Sleep(time.Second)
 				}
 				c.fails("invalid", "FinishTask", `{"reservation":%q,%s,"pauseKeyMs":9000}`, task, end)
 
