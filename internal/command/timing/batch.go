@@ -13,6 +13,7 @@ const (
 )
 
 // Batch decides on stored schedules that are due at now. It leaves what does not fit one command for the next.
+// The schedules share its ticks equally, so that one which is far behind, and perhaps refused, delays no other.
 func Batch(due []command.DueCron, now time.Time) (batch command.TickCrons) {
 	parsed := map[string]Schedule{"": nil} // loading a zone reads a file
 	parse := func(text string) Schedule {
@@ -25,6 +26,7 @@ func Batch(due []command.DueCron, now time.Time) (batch command.TickCrons) {
 	}
 
 	tasks, bytes := BatchTasks, batchBytes
+	share := max(BatchTasks/max(len(due), 1), 1)
 	for i := 0; i < len(due) && tasks > 0 && bytes > 0; i++ {
 		c := &due[i]
 		plan := Plan{
@@ -35,7 +37,7 @@ func Batch(due []command.DueCron, now time.Time) (batch command.TickCrons) {
 		if plan.Schedule == nil {
 			part.Unreadable = true
 		} else {
-			part.Ticks, part.Next = plan.take(time.Unix(0, c.Last), now, min(tasks, 1+bytes/(1+c.PayloadBytes)))
+			part.Ticks, part.Next = plan.take(time.Unix(0, c.Last), now, min(share, 1+bytes/(1+c.PayloadBytes)))
 		}
 		tasks -= len(part.Ticks)
 		bytes -= len(part.Ticks) * c.PayloadBytes
@@ -44,9 +46,9 @@ func Batch(due []command.DueCron, now time.Time) (batch command.TickCrons) {
 	return batch
 }
 
-// take returns up to most of the due ticks, and the tick that follows them. most is below command.MaxTicks.
+// take returns up to most of the due ticks, and the tick that follows them.
 func (p *Plan) take(last, now time.Time, most int) (ticks []uint64, next int64) {
-	for _, tick := range p.Due(last, now) {
+	for _, tick := range p.first(most+1, last, now) {
 		if len(ticks) == most {
 			return ticks, tick.UnixNano()
 		}

@@ -31,15 +31,18 @@ type Plan struct {
 }
 
 // Due returns the ticks after last and up to now that are to become tasks, the oldest first.
-func (p *Plan) Due(last, now time.Time) []time.Time {
+func (p *Plan) Due(last, now time.Time) []time.Time { return p.first(command.MaxTicks, last, now) }
+
+// first returns up to most of the due ticks.
+func (p *Plan) first(most int, last, now time.Time) []time.Time {
 	from := p.pastRewind(last, now)
 	if p.Expiry > 0 && now.Sub(from) > p.Expiry {
 		from = now.Add(-p.Expiry)
 	}
 	if since := time.Unix(0, p.Since); from.Before(since) {
-		return dueTicks(p.CatchUp, changed{p.Schedule, p.Previous, since}, from, now)
+		return dueTicks(p.CatchUp, changed{p.Schedule, p.Previous, since}, from, now, most)
 	}
-	return dueTicks(p.CatchUp, p.Schedule, from, now)
+	return dueTicks(p.CatchUp, p.Schedule, from, now, most)
 }
 
 // pastRewind returns the time after which ticks count as missed. If the clock that caused a rewind
@@ -61,13 +64,13 @@ func Next(s Schedule, after time.Time) int64 {
 	return next.UnixNano()
 }
 
-// dueTicks returns the ticks between last and now that are to become tasks, the oldest first.
-func dueTicks(c command.CatchUp, s Schedule, last, now time.Time) (ticks []time.Time) {
+// dueTicks returns up to most ticks between last and now that are to become tasks, the oldest first.
+func dueTicks(c command.CatchUp, s Schedule, last, now time.Time, most int) (ticks []time.Time) {
 	from := last
 	if c != command.RunAll {
 		from = latest(s, last, now)
 	}
-	for tick := s.Next(from); !tick.IsZero() && !tick.After(now) && len(ticks) < command.MaxTicks; tick = s.Next(tick) {
+	for tick := s.Next(from); !tick.IsZero() && !tick.After(now) && len(ticks) < most; tick = s.Next(tick) {
 		if c != command.SkipMissed || now.Sub(tick) < FreshTick {
 			ticks = append(ticks, tick)
 		}

@@ -40,9 +40,9 @@ func TestCatchUpDecidesWhatBecomesOfMissedTicks(t *testing.T) {
 		for _, s := range x.ticks {
 			want = append(want, at(s))
 		}
-		require.Equal(t, want, dueTicks(x.c, every(x.s), at(x.last), at(x.now)), "%+v", x)
+		require.Equal(t, want, dueTicks(x.c, every(x.s), at(x.last), at(x.now), command.MaxTicks), "%+v", x)
 	}
-	require.Len(t, dueTicks(command.RunAll, every(time.Second), at(0), at(5000)), command.MaxTicks)
+	require.Len(t, dueTicks(command.RunAll, every(time.Second), at(0), at(5000), command.MaxTicks), command.MaxTicks)
 }
 
 // Each node looks each minute, and a look at a yearly schedule is not cheap.
@@ -50,7 +50,7 @@ func TestWhereNothingIsDueAScheduleIsHardlyAsked(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	for _, c := range []command.CatchUp{command.RunOnce, command.SkipMissed, command.RunAll} {
 		asked := 0
-		require.Empty(t, dueTicks(c, counted{every(365 * 24 * time.Hour), &asked}, now.Add(-24*time.Hour), now))
+		require.Empty(t, dueTicks(c, counted{every(365 * 24 * time.Hour), &asked}, now.Add(-24*time.Hour), now, command.MaxTicks))
 		require.LessOrEqual(t, asked, 2)
 	}
 }
