@@ -30,7 +30,7 @@ var exceptions = []exception{
 	{[]string{"task.go"}, []string{"m.Debounce.Fields(k)", "m.Grouping.Fields(k)", "&m.Gated"}, "only stored schedules keep a TaskSpec, and without these"},
 	{[]string{"m.Filter.Fields("}, []string{"&none"}, "a filter with a text has its states after the text, and none here"},
 	{[]string{"fields.go"}, []string{"&t.blames"}, "only versions 1 to 4 add to it"},
-	{[]string{"key_fields.go"}, []string{"k.Uint64(new(uint64))", "k.Count(0)"}, "a queue without fair keys writes constant zeros"},
+	{[]string{"q.keys().Write("}, []string{"k.Uint64(new(uint64))", "k.Count(0)"}, "a queue without fair keys writes constant zeros"},
 	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
 	{[]string{"bucket.go"}, []string{"k.Uint64(&b.at)"}, "only versions 1 and 2 write it in this way"},
 }
