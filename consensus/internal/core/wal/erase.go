@@ -99,7 +99,7 @@ func (l *Log) removeUnlessBlank(s spare) error {
 	l.write.Lock()
 	defer l.write.Unlock()
 	l.mu.Lock()
-	i := slices.Index(l.spares, s)
+	i := slices.IndexFunc(l.spares, func(o spare) bool { return o.path == s.path })
 	if i >= 0 {
 		l.spares[i].blank = empty
 	}
