@@ -58,7 +58,7 @@ func (s *sender) deliver(ctx context.Context, t *workqueue.Task[delivery]) error
 
 // replay continues with a tenant's dead task, which Redrive puts back before the later ones.
 func (s *sender) replay(ctx context.Context, tenant string) error {
-	if _, err := s.queue.Redrive(ctx, workqueue.Filter{Key: tenant}); err != nil {
+	if _, err := s.queue.Redrive(ctx, workqueue.Filter{OrderKey: tenant}); err != nil {
 		return err
 	}
 	return s.queue.ResumeKey(ctx, tenant)

@@ -105,6 +105,7 @@ func TestAFullKeyDelaysOnlyItsOwnStoredSchedule(t *testing.T) {
 	r.store("full", command.RunAll, command.TaskSpec{FairKey: "full"})
 	r.tickAfter(35 * time.Second)
 	r.tickAfter(0)
+	require.Len(t, r.tickAfter(0).Refusals, 1)
 	r.store("other", command.RunOnce, command.TaskSpec{FairKey: "other"})
 	refusals := r.tickAfter(150 * time.Second).Refusals
 	require.Len(t, refusals, 1)
@@ -115,6 +116,15 @@ func TestAFullKeyDelaysOnlyItsOwnStoredSchedule(t *testing.T) {
 	require.Len(t, due, 1, "the refused one backs off")
 	assert.Equal(t, "other", due[0].Name)
 	assert.Len(t, r.proposeAfter(time.Second).Crons, 2)
+}
+
+func TestALateScheduleIsTriedAgainSoonAfterItsFirstRefusal(t *testing.T) {
+	r := newStoredRig(t)
+	r.do(r.other, command.OpQueue, &command.Declaration{Queue: "q", MaxReady: 1, Set: command.SetMaxReady})
+	r.store("late", command.RunAll, command.TaskSpec{})
+	r.tickAfter(10 * time.Minute)
+	require.Len(t, r.tickAfter(0).Refusals, 1)
+	assert.Len(t, r.proposeAfter(time.Second).Crons, 1)
 }
 
 func TestAStoredScheduleContinuesAfterTheClockWasAhead(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/timing"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -185,6 +186,11 @@ func TestAKeysDeadTasksCountAgainstItsCapAndCanStillBeRedriven(t *testing.T) {
 	require.Equal(t, command.Full, res.Code)
 	require.Contains(t, string(res.Body), `fair key "a" that are not started; its dead tasks count too`)
 	require.True(t, r.keyStats("a").Full)
+
+	r.do(command.OpPutCron, storedEveryTenSeconds("s", command.RunOnce, command.TaskSpec{FairKey: "a"}))
+	r.pass(time.Minute)
+	r.do(command.OpTickCrons, new(timing.Batch(r.m.DueCrons(r.wall, 1), time.Unix(0, r.wall))))
+	require.Zero(t, r.keyStats("a").Unstarted, "a tick is refused too")
 	require.Zero(t, r.keyStats("b").Unstarted)
 
 	r.do(command.OpBounds, &command.Bounds{Dead: 100})

@@ -9,7 +9,7 @@ import (
 const (
 	second = 1_000_000_000
 
-	// A refused schedule waits for half the time by which it is late, within these limits.
+	// A refused schedule waits for half the time since its first refusal in a row, within these limits.
 	minBackoff = second
 	maxBackoff = 30 * second
 
@@ -22,7 +22,7 @@ const (
 type stored struct {
 	command.CronTemplate
 	checked int64 // the wall time of the last change or attempt to tick
-	refused bool  // that attempt made no task
+	refused int64 // the wall time since which every attempt has made no task; 0 if the last one made one
 
 	due, latest, next slot
 }
@@ -33,7 +33,7 @@ func (s *stored) Fields(k *codec.Coder) {
 		s.Task.Payload = codec.Keep(k, s.Task.Payload)
 	}
 	k.Int64(&s.checked)
-	k.Bool(&s.refused)
+	k.Int64(&s.refused)
 }
 
 // StoredMemory estimates the heap that a stored schedule takes beyond RecordMemory.
@@ -109,10 +109,10 @@ func (e *Schedule) active() bool { return !e.Paused && e.Next != 0 }
 // dueAt returns when the leader is to look at a stored schedule.
 func (e *Schedule) dueAt() int64 {
 	s := e.stored
-	if !s.refused {
+	if s.refused == 0 {
 		return e.Next
 	}
-	return table.AddWall(s.checked, uint64(min(max(table.SubWall(s.checked, e.Next)/2, minBackoff), maxBackoff)))
+	return table.AddWall(s.checked, uint64(min(max(table.SubWall(s.checked, s.refused)/2, minBackoff), maxBackoff)))
 }
 
 // reached returns the latest wall time that has left a trace in a stored schedule.
@@ -134,7 +134,13 @@ func (e *Schedule) arm(active bool) {
 
 // Checked ends every change to the progress or the pause of a stored schedule. A refused one backs off.
 func (e *Schedule) Checked(wall int64, refused bool) {
-	e.stored.checked, e.stored.refused = wall, refused
+	s := e.stored
+	s.checked = wall
+	if !refused {
+		s.refused = 0
+	} else if s.refused == 0 {
+		s.refused = max(wall, 1)
+	}
 	e.arm(e.active())
 }
 
