@@ -34,8 +34,8 @@ func TestIdleMirrorsAndRemoteWatchesSurviveErasure(t *testing.T) {
 		var ended atomic.Bool
 		go func() {
 			defer ended.Store(true)
-			for c := range r.KV("src/").Watch(ctx, "") {
-				if c.Kind == kv.Put {
+			for c, err := range r.KV("src/").Watch(ctx, "") {
+				if err == nil && c.Kind == kv.Put {
 					puts.Add(1)
 				}
 			}
