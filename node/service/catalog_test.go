@@ -200,7 +200,9 @@ func TestSteadyInstancesWriteNothingAndADeletedRecordReturns(t *testing.T) {
 		for i := range 1000 {
 			register(t, c, fmt.Sprint("a:", i+1), service.Check{Every: 20 * time.Second, Probe: func(context.Context) error { return nil }})
 		}
-		before, sent := nextRevision(t, n), commands()
+		before := nextRevision(t, n)
+		time.Sleep(10 * time.Second) // the idle session acknowledges its last answer
+		sent := commands()
 		require.Greater(t, sent, uint64(1000))
 		time.Sleep(70 * time.Second)
 		require.Equal(t, sent, commands())

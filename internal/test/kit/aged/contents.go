@@ -181,7 +181,8 @@ func (r *reader) queue(name string) {
 	var stored command.CronList
 	r.query(command.Query{Kind: command.QueryStoredCrons, Name: name}, &stored)
 	for _, c := range stored.Crons {
-		r.note("stored schedule "+name+" "+c.Name, c.Schedule, c.Last, c.Ticked, c.FairKey)
+		// Not Last, which a leader whose clock is behind rewinds. A repeated tick would change Ticked.
+		r.note("stored schedule "+name+" "+c.Name, c.Schedule, c.Ticked, c.FairKey)
 	}
 	var keys command.FairKeyList
 	r.query(command.Query{Kind: command.QueryFairKeys, Name: name}, &keys)
