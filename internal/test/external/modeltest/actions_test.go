@@ -172,7 +172,8 @@ func pause(c *call) error {
 
 func override(c *call) (err error) {
 	q := c.queue
-	q.changed, q.starts = time.Now(), nil
+	q.changed = time.Now()
+	clear(q.starts)
 	defer c.noteClaims()
 	if c.oneIn(3) {
 		q.overrides = workqueue.Overrides{}
@@ -184,6 +185,8 @@ func override(c *call) (err error) {
 		Concurrency:       cmp.Or(o.Concurrency, q.overrides.Concurrency),
 		ConcurrencyPerKey: cmp.Or(o.ConcurrencyPerKey, q.overrides.ConcurrencyPerKey),
 		Rate:              cmp.Or(o.Rate, q.overrides.Rate),
+		RatePerKey:        cmp.Or(o.RatePerKey, q.overrides.RatePerKey),
+		MaxReadyPerKey:    cmp.Or(o.MaxReadyPerKey, q.overrides.MaxReadyPerKey),
 	}
 	return c.handle.Override(c.ctx, o)
 }

@@ -23,6 +23,7 @@ func (m *model) liftLimits() {
 		h := q.handles[0]
 		q.paused, q.changed = false, time.Now()
 		q.overrides = workqueue.Overrides{Concurrency: workqueue.Unlimited, ConcurrencyPerKey: workqueue.Unlimited, Rate: workqueue.Rate{Starts: workqueue.Unlimited}}
+		q.overrides.RatePerKey, q.overrides.MaxReadyPerKey = q.overrides.Rate, workqueue.Unlimited
 		require.NoError(m.t, errors.Join(h.Resume(ctx), h.Override(ctx, q.overrides)))
 		if q.schedule.exists {
 			require.NoError(m.t, h.RemoveCron(ctx, scheduleName))

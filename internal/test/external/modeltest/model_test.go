@@ -75,7 +75,7 @@ type queue struct {
 	overrides workqueue.Overrides
 	changed   time.Time                 // when a limit last changed
 	claimed   map[workqueue.TaskID]bool // tasks that a node had at the last pause or change of a limit
-	starts    []time.Time               // of the other attempts since changed
+	starts    map[string][]time.Time    // of the other attempts since changed, by fair key; "" has those of the whole queue
 	lastStart time.Time
 	resumed   time.Time
 	lastBusy  []time.Time    // by node, when a handler last returned
@@ -94,6 +94,7 @@ func newModel(t *testing.T, seed uint64) *model {
 		m.queues[k] = &queue{
 			queuePlan: p, name: fmt.Sprint("q", k), handles: make([]*workqueue.Queue[int], m.plan.nodes),
 			lastBusy: make([]time.Time, m.plan.nodes), changed: m.began, newest: map[string]int{}, schedule: schedule{ticks: map[int]*task{}},
+			starts: map[string][]time.Time{},
 		}
 	}
 	return m
@@ -123,6 +124,7 @@ func (m *model) run() {
 	}
 	m.finishTasks()
 	m.audit()
+	m.controlKey()
 	m.deleteQueues()
 }
 

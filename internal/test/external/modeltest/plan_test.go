@@ -151,6 +151,10 @@ func drawQueue(d dice, nodes int, volatile bool) queuePlan {
 		if d.oneIn(3) {
 			c.Rate = drawRate(d)
 		}
+		if d.oneIn(3) {
+			c.RatePerKey = drawRate(d)
+		}
+		c.MaxReadyPerKey = pick(d, 0, 0, 4)
 		if d.oneIn(5) {
 			c.Retention, c.DeadRetention = time.Second+d.upTo(3*time.Second), time.Second+d.upTo(6*time.Second)
 		}
@@ -166,6 +170,8 @@ func drawOverrides(d dice) (o workqueue.Overrides) {
 	for o == (workqueue.Overrides{}) {
 		o.Concurrency, o.ConcurrencyPerKey = pick(d, 0, 0, 1, 2, workqueue.Unlimited), pick(d, 0, 0, 1, workqueue.Unlimited)
 		o.Rate = pick(d, workqueue.Rate{}, drawRate(d), drawRate(d), workqueue.Rate{Starts: workqueue.Unlimited})
+		o.RatePerKey = pick(d, workqueue.Rate{}, workqueue.Rate{}, drawRate(d), workqueue.Rate{Starts: workqueue.Unlimited})
+		o.MaxReadyPerKey = pick(d, 0, 0, 3, workqueue.Unlimited)
 	}
 	return o
 }

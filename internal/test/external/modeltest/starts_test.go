@@ -31,7 +31,7 @@ func (m *model) checkStart(a *attempt, t *workqueue.Task[int]) {
 	if !a.task.queue.volatile() {
 		m.checkPredecessors(a.task)
 		m.checkOverlap(a)
-		m.checkRate(a)
+		m.checkRates(a)
 		m.checkPriority(a.task)
 	}
 }
@@ -167,17 +167,25 @@ func (m *model) checkOverlap(a *attempt) {
 	}
 }
 
-// checkRate checks every interval that ends with this start.
-func (m *model) checkRate(a *attempt) {
+func (m *model) checkRates(a *attempt) {
 	q := a.task.queue
-	rate := cmp.Or(q.overrides.Rate, q.config.Rate)
+	m.checkRate(a, "Rate", "", cmp.Or(q.overrides.Rate, q.config.Rate))
+	if key := a.task.fair; key != "" {
+		m.checkRate(a, "RatePerKey", key, cmp.Or(q.overrides.RatePerKey, q.config.RatePerKey))
+	}
+}
+
+// checkRate checks every interval that ends with this start.
+func (m *model) checkRate(a *attempt, promise, key string, rate workqueue.Rate) {
+	q := a.task.queue
 	if rate.Starts == 0 || rate.Starts == workqueue.Unlimited || q.claimed[a.task.id] {
 		return
 	}
-	q.starts = append(q.starts, a.began)
-	for i, first := range q.starts {
+	q.starts[key] = append(q.starts[key], a.began)
+	starts := q.starts[key]
+	for i, first := range starts {
 		span := min(a.began.Sub(first)+m.startLag(q), a.began.Sub(q.changed)) + clockError
 		allowed := rate.Burst + int(span*time.Duration(rate.Starts)/rate.Per)
-		m.check(len(q.starts)-i <= allowed, "Rate", a.task, len(q.starts)-i, span, rate)
+		m.check(len(starts)-i <= allowed, promise, a.task, len(starts)-i, span, rate)
 	}
 }

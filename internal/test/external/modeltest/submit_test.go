@@ -41,7 +41,8 @@ func (c *call) submit(tasks ...*task) error {
 	}
 	if err != nil && !errors.Is(err, workqueue.ErrDuplicate) {
 		c.logf("refused: %s", tasks[0].text)
-		c.check(!errors.Is(err, workqueue.ErrFull) || c.queue.config.MaxReady > 0, "only a full queue refuses tasks", tasks[0])
+		mayBeFull := c.queue.config.MaxReady > 0 || slices.ContainsFunc(tasks, (*task).capped)
+		c.check(!errors.Is(err, workqueue.ErrFull) || mayBeFull, "only a full queue or key refuses tasks", tasks[0])
 		// A member that would wait for its own group is invalid.
 		tied := slices.ContainsFunc(tasks, (*task).tied)
 		return tolerate(err, !errors.Is(err, consensus.ErrInvalid) || tied,
@@ -52,6 +53,9 @@ func (c *call) submit(tasks ...*task) error {
 	}
 	if slices.ContainsFunc(tasks, func(x *task) bool { return x.id != "" }) {
 		c.checkMaxReady()
+	}
+	for _, x := range tasks {
+		c.checkMaxReadyPerKey(x)
 	}
 	return nil
 }

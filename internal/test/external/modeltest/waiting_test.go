@@ -10,7 +10,7 @@ import (
 // readyFor returns for how long a task has certainly waited for nothing but a worker or a limit of its queue.
 func (m *model) readyFor(x *task) time.Duration {
 	q := x.queue
-	held := x.after != nil || x.final || x.order != "" || x.affine || x.fair != "" && limited(q.overrides.ConcurrencyPerKey, q.config.ConcurrencyPerKey)
+	held := x.after != nil || x.final || x.order != "" || x.affine || x.fair != "" && q.throttlesKeys()
 	gone := x.started || x.delivered || x.interrupted || x.purged || !x.cancelled.IsZero() || !x.deadline.IsZero()
 	if held || gone || x.revised || q.paused || m.faults > 0 {
 		return 0
@@ -25,6 +25,10 @@ func limited(override, configured int) bool {
 
 func (q *queue) throttled() bool {
 	return limited(q.overrides.Concurrency, q.config.Concurrency) || limited(q.overrides.Rate.Starts, q.config.Rate.Starts)
+}
+
+func (q *queue) throttlesKeys() bool {
+	return limited(q.overrides.ConcurrencyPerKey, q.config.ConcurrencyPerKey) || limited(q.overrides.RatePerKey.Starts, q.config.RatePerKey.Starts)
 }
 
 // checkPriority allows for the time from the claim to the start of both tasks.
