@@ -15,6 +15,7 @@ type erasureStatus struct {
 	mu    sync.Mutex // guards what follows
 	limit time.Duration
 	round uint64    // the index of the last round
+	began time.Time // when the eraser first saw it
 	next  time.Time // when the round after it is late
 
 	obstacle string    // see eraser.step
@@ -26,13 +27,19 @@ func (s *erasureStatus) note(due machine.Erasure, obstacle string, now time.Time
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slack := max(due.Limit/16, leastErasureSlack)
+	grace := min(slack, time.Minute)
 	if s.round != due.Snapshot || s.limit != due.Limit {
-		s.next = now.Add(due.Interval() + slack)
+		s.began, s.next = now, now.Add(due.Interval()+slack)
 	}
 
 	// The age of the round survives a restart, but a replica that has just started gets some time in any case.
 	if s.obstacle == "" || s.limit != due.Limit {
-		s.deadline = now.Add(max(slack-due.Age, min(slack, time.Minute)))
+		s.deadline = now.Add(max(slack-due.Age, grace))
+	}
+
+	// Every round first waits for its snapshot. That must not hide what has held up the round before.
+	if obstacle != "" && now.After(s.deadline) && now.Sub(s.began) < grace {
+		obstacle = s.obstacle
 	}
 	s.limit, s.round, s.obstacle = due.Limit, due.Snapshot, obstacle
 }

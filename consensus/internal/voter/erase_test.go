@@ -191,8 +191,11 @@ func TestASnapshotTransferMayOutlastTheLimitOfErasure(t *testing.T) {
 	runErasing(t, func(t *testing.T, c erasing) {
 		late, transfers := c.slowTransfer()
 		time.Sleep(erasureLimit + 10*time.Second)
+		for range erasureInterval / time.Second { // through the start of a round, which needs a snapshot first
+			require.Contains(t, c.Leader().Engine.Status().ErasureOverdue, "a follower that is catching up")
+			time.Sleep(time.Second)
+		}
 		require.Zero(t, late.Replica().Installed().Load())
-		require.Contains(t, c.Leader().Engine.Status().ErasureOverdue, "a follower that is catching up")
 
 		c.converge(10 * time.Minute)
 		require.EqualValues(t, 1, transfers.Load())
