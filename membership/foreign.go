@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -144,7 +145,7 @@ func (l *List) Foreign() []netip.AddrPort {
 	defer f.mu.Unlock()
 	now := maps.Clone(f.at)
 	maps.DeleteFunc(now, gone)
-	return slices.SortedFunc(maps.Keys(now), netip.AddrPort.Compare)
+	return sorting.Sorted(maps.Keys(now), netip.AddrPort.Compare)
 }
 
 // ForeignReason says what differs at an address that [List.Foreign] returns, as in "has a different

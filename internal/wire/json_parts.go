@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
@@ -279,7 +280,7 @@ var namedFields memo[[]namedField]
 func findField(t reflect.Type, key string) (f namedField, found bool) {
 	all := namedFields.of(t, func(t reflect.Type) []namedField {
 		all := listFields(t, nil, false)
-		slices.SortStableFunc(all, func(a, b namedField) int { return a.depth() - b.depth() })
+		sorting.Stable(all, func(a, b namedField) int { return a.depth() - b.depth() })
 		return all
 	})
 
