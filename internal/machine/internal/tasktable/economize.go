@@ -42,7 +42,7 @@ func (r *reports) subtract(o reports) {
 	r.failedTasks -= o.failedTasks
 }
 
-func (x *task) hasFailures() bool { return x.hasLog() && len(x.more.log.failures) > 0 }
+func (x *task) hasFailures() bool { return x.hasLog() && len(x.more.log.Failures) > 0 }
 
 // reportAllowance is what cursors may take whatever else is stored, from version 7 on. Short errors have as much.
 func (t *Table) reportAllowance() uint64 { return t.limit.Memory / 512 }
@@ -58,7 +58,7 @@ func (t *Table) economize(a *table.Step, x *task, e *command.End) {
 		return
 	}
 
-	e.Err, e.Result, e.Progress.Note = prefixOf(e.Err, shortError), nil, ""
+	e.Err, e.Result, e.Progress.Note = table.Prefix(e.Err, shortError), nil, ""
 
 	allowed := t.seventh() && len(e.Checkpoint) <= shortCheckpoint && t.reports.cursorBytes <= t.reportAllowance()
 	if grows > 0 && !allowed {

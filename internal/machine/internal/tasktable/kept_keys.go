@@ -1,55 +1,21 @@
 package tasktable
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"strings"
-	"unicode/utf8"
-
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/keptkeys"
 )
 
-// From version 7 on, a finished task keeps its keys. They count against no limit, or a program would keep
-// fewer results than before. Instead, a long key is shortened in a way that a search can repeat.
-const (
-	maxKeptKey = 64 // bytes
-	keptPrefix = 44 // bytes of a longer key that precede its digest
-)
-
-// shortKey returns a key as a finished task keeps it.
-func shortKey(key string) string {
-	if len(key) <= maxKeptKey {
-		return key
-	}
-
-	sum := sha256.Sum256([]byte(key))
-	return prefixOf(key, keptPrefix) + "…" + hex.EncodeToString(sum[:8])
-}
-
-// keptAs reports whether a key, which is not empty, is the one that was kept.
-func keptAs(key, kept string) bool {
-	if len(key) <= maxKeptKey {
-		return key == kept
-	}
-
-	// Comparing the prefix first saves a digest for nearly every task. It may be cut within its last rune.
-	return strings.HasPrefix(kept, key[:keptPrefix-utf8.UTFMax+1]) && shortKey(key) == kept
-}
-
-// keepKeys copies the keys of a task that is ending. To save memory they share one string, which has a byte with
-// the length of the order key, then that key, and then the unique key.
+// keepKeys copies the keys of a task that is ending, from version 7 on.
 func (t *Table) keepKeys(x *task, how command.TaskState) {
 	if !t.seventh() {
 		return
 	}
 
-	order, unique := "", shortKey(x.uniqueKey())
+	order := ""
 	if x.lane != nil {
-		order = shortKey(x.lane.key)
+		order = x.lane.key
 	}
-	if order != "" || unique != "" {
-		x.more.keys = new(string(rune(len(order))) + order + unique)
-	}
+	x.more.keys = keptkeys.Join(order, x.uniqueKey())
 
 	u := x.uniqueRecord()
 	x.more.flags.set(flagHadWindow, u != nil && u.until != 0 && how != command.StateCancelled)
@@ -57,13 +23,10 @@ func (t *Table) keepKeys(x *task, how command.TaskState) {
 
 // keptKeys returns what keepKeys has stored.
 func (x *task) keptKeys() (order, unique string) {
-	if x.more == nil || x.more.keys == nil || *x.more.keys == "" {
+	if x.more == nil {
 		return "", ""
 	}
-
-	keys := *x.more.keys
-	n := min(1+int(keys[0]), len(keys))
-	return keys[1:n], keys[n:]
+	return keptkeys.Split(x.more.keys)
 }
 
 // hasOrderKey reports whether key, which is not empty, is the task's order key. One that a finished task has kept
@@ -74,12 +37,12 @@ func (x *task) hasOrderKey(key string, states uint64) bool {
 	}
 
 	order, _ := x.keptKeys()
-	return states&command.KeptKeys != 0 && keptAs(key, order)
+	return states&command.KeptKeys != 0 && keptkeys.Matches(key, order)
 }
 
 // hadUniqueKey reports whether key, which is not empty, is a unique key that the task has kept and states asks for.
 func (x *task) hadUniqueKey(key string, states uint64) bool {
-	if _, unique := x.keptKeys(); !keptAs(key, unique) {
+	if _, unique := x.keptKeys(); !keptkeys.Matches(key, unique) {
 		return false
 	}
 	if x.more.flags.has(flagHadWindow) {

@@ -21,7 +21,7 @@ func (x *task) recentLosses(now moment) (n int) {
 	if !x.hasLog() {
 		return 0
 	}
-	for _, f := range slices.Backward(x.more.log.failures) {
+	for _, f := range slices.Backward(x.more.log.Failures) {
 		if f.Err != textLost || table.SubWall(now.wall, f.At) > reportedFor {
 			break
 		}
@@ -42,8 +42,8 @@ func (x *task) lostTogether(now moment) bool {
 		return false
 	case recent >= reportedLosses && len(x.more.checkpoint) > 0: // each new checkpoint resets task.crashes
 		return true
-	case l != nil && !l.uncharged:
-		return l.shared && x.crashes >= reportedLosses
+	case l != nil && !l.Uncharged:
+		return l.Shared && x.crashes >= reportedLosses
 	}
 	// The first loss was shared, and so was not charged. Below version 5, the task would otherwise be dead.
 	return x.crashes >= reportedLosses-1
