@@ -34,13 +34,17 @@ func init() {
 		return command.OpSubmit, c
 	}
 	verbs["want"] = func(_ *script, a args) (command.Op, command.Message) {
-		return command.OpWant, &command.Want{Queue: a.word(0), N: a.number(a.word(1)), Labels: a.list("labels"), Reader: a.number(a.option("reader", "0"))}
+		return command.OpWant, &command.Want{
+			Queue: a.word(0), N: a.number(a.word(1)), Labels: a.list("labels"), Reader: a.number(a.option("reader", "0")),
+			Raise: a.has("raise"), Seen: command.Token(a.number(a.option("seen", "0"))),
+		}
 	}
 	verbs["lend"] = func(_ *script, a args) (command.Op, command.Message) {
 		return command.OpLend, &command.Lend{For: a.duration("for")}
 	}
 	verbs["finish"] = func(s *script, a args) (command.Op, command.Message) {
 		c := &command.Finish{Queue: a.word(0)}
+		c.Raise = command.Raise{N: a.number(a.option("raise", "0")), Seen: command.Token(a.number(a.option("seen", "0")))}
 		for _, w := range a.words[2:] {
 			if strings.Contains(w, "=") {
 				continue
