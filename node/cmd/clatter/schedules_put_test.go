@@ -32,4 +32,5 @@ func TestAScheduleIsStoredListedRunAndRemoved(t *testing.T) {
 	c.fails(t, exitNotFound, "schedules", "remove", "bulletins", "digest/a", "--yes")
 	c.ok(t, "schedules", "remove", "bulletins", "digest/ada", "--yes")
 	require.NotContains(t, c.ok(t, "schedules", "list", "bulletins"), "digest/ada")
+	c.ok(t, "queues", "delete", "bulletins", "--force", "--yes")
 }
