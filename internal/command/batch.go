@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // MaxParts is the number of parts that a [Batch] may have.
@@ -21,6 +22,8 @@ func (op Op) Single() Op {
 		return OpSubmit
 	case OpFinishBatch:
 		return OpFinish
+	case OpTxnBatch:
+		return OpTxn
 	default:
 		return op
 	}
@@ -41,6 +44,17 @@ type Part struct {
 	// Invalid with that text. The denial is in the log so that every copy of the batch gets the same
 	// answer, even if the policy changes between them.
 	Denied bool
+
+	Once OnceKey // as [Cmd.Once]; only the parts of OpTxnBatch have one
+}
+
+// Cmd returns the part as a command of its own. batch is the command that carries it.
+func (m *Part) Cmd(batch *Cmd) Cmd {
+	c := Cmd{Session: batch.Session, Op: batch.Op.Single(), Body: m.Body, Headroom: batch.Headroom}
+	if batch.Op == OpTxnBatch {
+		c.Once = m.Once
+	}
+	return c
 }
 
 // NewBatch encodes n commands. It is done with each message before it asks for the next.
@@ -65,7 +79,13 @@ func (m *Batch) Fields(k *codec.Coder) {
 }
 
 // Fields implements [Message].
-func (m *Part) Fields(k *codec.Coder) { k.Bytes(&m.Body); k.Bool(&m.Denied) }
+func (m *Part) Fields(k *codec.Coder) {
+	k.Bytes(&m.Body)
+	k.Bool(&m.Denied)
+	if k.Has(version.JoinedPuts) && (k.Reading || m.Once.Key != "") {
+		m.Once.Fields(k)
+	}
+}
 
 // DenyParts replaces the parts of a well-formed batch for which denial returns a text.
 func (c *Cmd) DenyParts(denial func(part Cmd) string) (changed bool) {
@@ -77,7 +97,7 @@ func (c *Cmd) DenyParts(denial func(part Cmd) string) (changed bool) {
 		if p.Denied {
 			continue
 		}
-		if text := denial(Cmd{Session: c.Session, Op: c.Op.Single(), Body: p.Body}); text != "" {
+		if text := denial(p.Cmd(c)); text != "" {
 			m.Parts[i], changed = Part{Body: []byte(text[:min(len(text), maxDenial)]), Denied: true}, true
 		}
 	}

@@ -52,7 +52,8 @@ type Cmd struct {
 
 	Headroom Headroom // from version 3 on
 
-	buffer []byte // ends with Body; see NewCmd
+	joinable bool   // see Joinable
+	buffer   []byte // ends with Body; see NewCmd
 }
 
 func (c *Cmd) Fields(k *codec.Coder) {

@@ -5,15 +5,17 @@ import "github.com/clatter-go/clatter/internal/codec"
 // headRoom is the space before a body for the other fields of its command. Long lists in Done need more.
 const headRoom = 32
 
+// perElement is the bytes that an element of a list takes beside its keys and values, mostly.
+const perElement = 16
+
 // NewCmd returns a command with the encoding of body. That of a transaction, whose values may be large, leaves
-// room for [Cmd.EncodeInPlace].
+// room for [Cmd.EncodeInPlace], and may be [Cmd.Joinable].
 func NewCmd(op Op, body Message) Cmd {
 	txn, ok := body.(*Txn)
 	if !ok || len(txn.Submits) > 0 {
 		return Cmd{Op: op, Body: Encode(body)}
 	}
 
-	const perElement = 16 // bytes beside keys and values, mostly
 	size := headRoom + perElement
 	for i := range txn.Ops {
 		size += perElement + len(txn.Ops[i].Key) + len(txn.Ops[i].Value)
@@ -23,7 +25,8 @@ func NewCmd(op Op, body Message) Cmd {
 	}
 
 	buffer := Append(make([]byte, headRoom, size), txn)
-	return Cmd{Op: op, Body: buffer[headRoom:], buffer: buffer}
+	joinable := op == OpTxn && len(txn.Ops) == 1 && !txn.Ops[0].WantOld && len(buffer) <= maxJoinable
+	return Cmd{Op: op, Body: buffer[headRoom:], buffer: buffer, joinable: joinable}
 }
 
 // EncodeInPlace is like [Cmd.Encode], but writes around the body if [NewCmd] has left room there. Of all copies of
@@ -47,8 +50,9 @@ func (c *Cmd) EncodeInPlace() []byte {
 	return k.Written()
 }
 
-// Detached returns a copy of c whose encoding does not overwrite that of c.
+// Detached returns a copy of c whose encoding does not overwrite that of c. It is for repeating a refused
+// command, so it is not [Cmd.Joinable].
 func (c Cmd) Detached() Cmd {
-	c.buffer = nil
+	c.buffer, c.joinable = nil, false
 	return c
 }

@@ -209,6 +209,8 @@ func swarmBody(op command.Op) any {
 		return &[]command.Submit{}
 	case command.OpFinishBatch:
 		return &[]command.Finish{}
+	case command.OpTxnBatch:
+		return &[]command.Txn{}
 	}
 	return reflect.New(reflect.TypeOf(bodies[op]).Elem()).Interface()
 }

@@ -205,6 +205,9 @@ func (r *swarmRun) encode(c *swarmCmd) []byte {
 		var b command.Batch
 		for i := range v.Elem().Len() {
 			b.Parts = append(b.Parts, command.Part{Body: r.encodeBody(v.Elem().Index(i).Addr().Interface()), Denied: c.Denied && i == 0})
+			if i%3 == 1 { // few keys, so that some are repeated
+				b.Parts[i].Once.Key = string(rune('a' + cmd.Seq%3))
+			}
 		}
 		cmd.Body = command.Encode(&b)
 	} else if c.Body != nil {

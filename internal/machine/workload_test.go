@@ -101,7 +101,7 @@ func (w *variedWorkload) nextCommand() *command.Cmd {
 
 // maybeBatch turns some commands into a batch that has them twice, around a part that fails.
 func (w *variedWorkload) maybeBatch(cmd *command.Cmd) {
-	for _, op := range []command.Op{command.OpSubmitBatch, command.OpFinishBatch} {
+	for _, op := range []command.Op{command.OpSubmitBatch, command.OpFinishBatch, command.OpTxnBatch} {
 		if op.Single() == cmd.Op && w.m.Version() >= op.Since() && w.IntN(4) == 0 {
 			parts := []command.Part{{Body: cmd.Body}, {Body: []byte{200}, Denied: w.IntN(2) == 0}, {Body: cmd.Body}}
 			cmd.Op, cmd.Body = op, command.Encode(&command.Batch{Parts: parts})
