@@ -21,6 +21,7 @@ type layout struct {
 	Failover bool     // the leader will be killed
 	API      bool     // the member serves gRPC
 	Remote   bool     // the process is a gRPC client of member Number
+	Complete bool     // dragonboat has TLS, snapshots and sessions
 
 	GoMemLimit string // GOMEMLIMIT of the process; "" inherits it
 	Backups    bool   // clatter has a backup store
@@ -111,7 +112,7 @@ func (b *bench) deploy(ctx context.Context, options layout) (*deployment, error)
 		return nil, err
 	}
 	b.cluster, d.layout.Failover, d.layout.API = d, options.Failover, options.API
-	d.layout.GoMemLimit, d.layout.Backups = options.GoMemLimit, options.Backups
+	d.layout.GoMemLimit, d.layout.Backups, d.layout.Complete = options.GoMemLimit, options.Backups, options.Complete
 	if b.peer.serve != nil {
 		if err := b.peer.serve(ctx, d.layout, &d.processes); err != nil {
 			return nil, err

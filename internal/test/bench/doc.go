@@ -49,7 +49,9 @@
 //     concurrency.Mutex. The api rows put the callers in three further processes, as grpc-go clients
 //     without TLS or request IDs.
 //   - dragonboat is embedded likewise, with the timers of its examples. Its state machine is a bare map
-//     without history or snapshots, and a watcher is a hook in it.
+//     without history or snapshots, and a watcher is a hook in it. It has no sessions, so a repeated
+//     proposal can be applied twice. The row "complete" turns on mutual TLS, a snapshot every 100,000
+//     entries and a session for each caller, and leaves clatter as it is.
 //   - hashicorp/raft has the same map, and BoltDB with a log cache. All callers are at the leader,
 //     because it forwards nothing. A read is VerifyLeader and a lookup.
 //   - ZooKeeper is three JVMs, with callers over TCP. They warm up for ten seconds, which on few cores

@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// mapState is the state machine that the bare Raft libraries get. It has no revisions, history,
-// sessions or snapshots.
+// mapState is the state machine that the bare Raft libraries get. It has no revisions or history.
 type mapState struct {
 	mu      sync.RWMutex // guards what follows
 	values  map[string][]byte

@@ -44,7 +44,7 @@ var peers = []peer{
 	{
 		name: "dragonboat", module: "github.com/lni/dragonboat/v4",
 		about: "3 embedded hosts, plain TCP, a map as the state machine, no snapshots", join: joinDragonboat,
-		groups: []string{"write", "read", "read-leader", "watch", "start", "failover"},
+		groups: []string{"write", "complete", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
 		name: "hashicorp-raft", title: "hashicorp/raft", module: "github.com/hashicorp/raft", rounds: briefRounds, leaderOnly: true,

@@ -54,6 +54,7 @@ var rows = []row{
 	{name: "write/1", title: "Write, 1 caller", shared: rate(loadWrites, 1, members)},
 	{name: "write/64", title: "Write, 64 callers", shared: rate(loadWrites, 64, members), headline: true},
 	{name: "write/256", title: "Write, 256 callers", shared: rate(loadWrites, 256, members)},
+	{name: "complete", title: "Write, 256 callers; dragonboat with TLS, snapshots and sessions", alone: completeWrites},
 	{name: "write/1024", title: "Write, 1,024 callers", shared: rate(loadWrites, 1024, members), extra: true},
 	{name: "read/64", title: "Linearizable read, 64 callers", shared: rate(loadReads, 64, members), headline: true},
 	{name: "read/256", title: "Linearizable read, 256 callers", shared: rate(loadReads, 256, members), extra: true},
