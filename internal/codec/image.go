@@ -2,10 +2,11 @@ package codec
 
 import "bytes"
 
-// RecordID identifies a record, by its address or its name.
+// RecordID identifies a record, by its address, its name or its number.
 type RecordID struct {
-	Addr any
-	Name string
+	Addr   any
+	Name   string
+	Number uint64
 }
 
 // Image is a table as it was at a Freeze.
@@ -15,17 +16,17 @@ type Image struct {
 	Current func(k *Coder, id RecordID) (link any, ok bool)
 
 	Newer   func(RecordID) bool      // optional: the record was added since, so a slow view need not grow by it
-	Saved   map[RecordID]SavedRecord // unless Number is set
+	Saved   map[RecordID]SavedRecord // unless Numbered
 	Version uint8
 
-	// Number is optional. It gives each record a number that never changes and is never reused, and records that
+	// Numbered says that each record has a number that never changes and is never reused, and that records which
 	// change together have close numbers. They are then saved side by side, which spares most cache misses in a large table.
 	// A view must write such a record only once in each pass, because the image forgets it in the last one.
-	Number func(RecordID) uint64
-	pages  map[uint64]*[pageRecords]SavedRecord
-	done   map[uint64]uint64 // a bit for each number that the last pass has written
+	Numbered bool
+	pages    map[uint64]*[pageRecords]SavedRecord
+	done     map[uint64]uint64 // a bit for each number that the last pass has written
 
-	// Splice is optional. It calls [Splice] with the encoding of a record and the values that it may share.
+	// Splice is optional. It calls [Splice] with the encoding that Current has just written and the values that it may share.
 	Splice func(id RecordID, encoded []byte) *Spliced
 
 	scratch Coder
@@ -53,7 +54,7 @@ func (im *Image) Save(id RecordID) {
 		record.Bytes = im.keep(im.scratch.Written())
 	}
 
-	if im.Number == nil {
+	if !im.Numbered {
 		if im.Saved == nil {
 			im.Saved = map[RecordID]SavedRecord{}
 		}
@@ -61,7 +62,7 @@ func (im *Image) Save(id RecordID) {
 		return
 	}
 
-	n := im.Number(id)
+	n := id.Number
 	page := im.pages[n/pageRecords]
 	if page == nil {
 		if im.pages == nil {
@@ -81,7 +82,7 @@ func (im *Image) needs(id RecordID) bool {
 	if im.done == nil {
 		return true
 	}
-	n := im.Number(id)
+	n := id.Number
 	return im.done[n/64]&(1<<(n%64)) == 0
 }
 
@@ -112,7 +113,7 @@ func (im *Image) keep(b []byte) []byte {
 
 func (im *Image) saved(id RecordID) (record SavedRecord, ok bool) {
 	if len(im.pages) > 0 {
-		n := im.Number(id)
+		n := id.Number
 		if page := im.pages[n/pageRecords]; page != nil {
 			record = page[n%pageRecords]
 		}
@@ -128,8 +129,8 @@ func (im *Image) Size() int { return len(im.Saved) + len(im.pages)*pageRecords }
 // Write writes a record as it was at the Freeze.
 func (im *Image) Write(k *Coder, key RecordID) (link any, ok bool) {
 	old, saved := im.saved(key)
-	if im.Number != nil && k.View != nil && k.View.lastPass {
-		im.forget(im.Number(key))
+	if im.Numbered && k.View != nil && k.View.lastPass {
+		im.forget(key.Number)
 	}
 	if saved {
 		k.Buf = old.spliced.AppendTo(append(k.Buf, old.Bytes...))

@@ -15,3 +15,6 @@ func Keep(c *Coder, value []byte) []byte {
 // DiscardValues makes [Keep] return shared zeros of each value's length, for c and its sections. A state that is
 // read in this way passes the same checks in less memory, and is of no other use.
 func DiscardValues(c *Coder) { c.zeros = new([]byte) }
+
+// DiscardsValues reports whether [DiscardValues] was called for c.
+func DiscardsValues(c *Coder) bool { return c.zeros != nil }

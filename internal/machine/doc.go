@@ -43,6 +43,9 @@
 //	crontable     schedules
 //	fairkeys      the counts, limits and pauses of the fair keys of tasks
 //	queuesettings defaults and overrides of queues
+//	taskstore     tasks by ID, with their lists and alarms; packs those that wait
+//	tasklog       the errors, progress and lost workers of a task
+//	keptkeys      the keys that a finished task keeps
 //	payloadtext   the search in payloads
 //	limittable    rate limiters
 //	oncetable     the results of calls that carry a once key

@@ -47,6 +47,7 @@ type swarmRun struct {
 	backup      []byte
 	log         [][]byte
 	done        map[command.Op]int
+	beforeEntry func() // optional
 }
 
 func newSwarmRun() swarmRun {
@@ -153,6 +154,9 @@ func (r *swarmRun) entry(clock uint64, cmds ...[]byte) []byte {
 }
 
 func (r *swarmRun) apply(underView bool, cmds ...[]byte) command.Outcome {
+	if r.beforeEntry != nil {
+		r.beforeEntry()
+	}
 	entry, checkView := r.entry(r.clock, cmds...), func() {}
 	r.log = append(r.log, entry)
 	if underView {

@@ -13,7 +13,7 @@ import (
 func TestThePackagesOfTheStateMachineDependOnlyOnThoseBelowThem(t *testing.T) {
 	files, _ := tree(t)
 	below := []string{module + "internal/version"}
-	for _, dir := range []string{"internal/codec", "internal/command", "internal/command/probation", "internal/machine/internal/table", "internal/machine/internal/crontable", "internal/machine/internal/queuesettings", "internal/machine/internal/fairkeys", "internal/machine/internal/payloadtext", "internal/machine/internal/keptkeys", "internal/machine/internal/tasklog", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/locktable", "internal/machine/internal/fencetable", "internal/machine/internal/oncetable", "internal/machine/internal/keytable", "internal/machine/internal/changeindex", "internal/machine/internal/turntable", "internal/machine"} {
+	for _, dir := range []string{"internal/codec", "internal/command", "internal/command/probation", "internal/machine/internal/table", "internal/machine/internal/taskstore", "internal/machine/internal/crontable", "internal/machine/internal/queuesettings", "internal/machine/internal/fairkeys", "internal/machine/internal/payloadtext", "internal/machine/internal/keptkeys", "internal/machine/internal/tasklog", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/locktable", "internal/machine/internal/fencetable", "internal/machine/internal/oncetable", "internal/machine/internal/keytable", "internal/machine/internal/changeindex", "internal/machine/internal/turntable", "internal/machine"} {
 		require.Contains(t, packages(files), dir)
 		for _, path := range dependencies(files, dir) {
 			if strings.HasPrefix(path, module) {

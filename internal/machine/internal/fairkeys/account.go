@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 )
 
 // The heap that one record takes beside the key, with its places in maps and heaps.
@@ -19,8 +20,10 @@ const (
 	ThrottleMemory = 192 // with an override
 )
 
-// Table has what concerns the keys of all queues. The zero value is empty.
+// Table has what concerns the keys of all queues.
 type Table struct {
+	Tasks *taskstore.Store // has the links of the accounts' lists
+
 	alarms table.Heap[*Keys] // of the queues in which a key has an alarm
 	bytes  uint64            // sum of Keys.bytes
 }
@@ -68,22 +71,12 @@ type Account struct {
 	Key string
 
 	keys     *Keys
-	members  table.List[Member] // in the order of their submits
-	throttle *throttle          // nil unless it has a pause, an override or recent starts under a rate
+	members  taskstore.List // in the order of their submits
+	throttle *throttle      // nil unless it has a pause, an override or recent starts under a rate
 	held     [Pools]holding
 
 	unstarted, ready, running, dead uint32
 }
-
-// Member is the part of a task that belongs to its key.
-type Member struct {
-	Account *Account // nil if the task has no key
-
-	id                   command.TaskID
-	inAccount, inHolding table.Links[Member]
-}
-
-func inAccount(m *Member) *table.Links[Member] { return &m.inAccount }
 
 // Find returns the account of a key, or nil. all may be nil.
 func (all *Keys) Find(key string) *Account {
@@ -109,7 +102,7 @@ func (all *Keys) Open(key string) *Account {
 }
 
 func (c *Account) closeIfEmpty() {
-	if c.members.First != nil || c.throttle != nil {
+	if c.members.First != 0 || c.throttle != nil {
 		return
 	}
 
@@ -144,15 +137,14 @@ func (all *Keys) Throttled() uint64 {
 }
 
 // Enroll adds the newest task of a key.
-func (m *Member) Enroll(id command.TaskID) {
-	m.id = id
-	m.Account.members.Push(m, inAccount)
+func (c *Account) Enroll(task *taskstore.Node) {
+	c.keys.table.Tasks.Push(&c.members, taskstore.InAccount, task)
 }
 
 // Unenroll removes a task that is forgotten. That may close the account.
-func (m *Member) Unenroll() {
-	m.Account.members.Remove(m, inAccount)
-	m.Account.closeIfEmpty()
+func (c *Account) Unenroll(task *taskstore.Node) {
+	c.keys.table.Tasks.Unlink(&c.members, taskstore.InAccount, task)
+	c.closeIfEmpty()
 }
 
 // Tasks yields the tasks of the key in the order of their submits. c may be nil.
@@ -161,8 +153,9 @@ func (c *Account) Tasks() iter.Seq[command.TaskID] {
 		if c == nil {
 			return
 		}
-		for m := c.members.First; m != nil; m = m.inAccount.Next {
-			if !yield(m.id) {
+		tasks := c.keys.table.Tasks
+		for r := c.members.First; r != 0; r = tasks.Next(r, taskstore.InAccount) {
+			if !yield(tasks.ID(r)) {
 				return
 			}
 		}

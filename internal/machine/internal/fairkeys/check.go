@@ -74,7 +74,7 @@ func (c *Account) check(describe Describe) error {
 	switch s := c.throttle; {
 	case recount.counts() != c.counts() || held != weights:
 		return fmt.Errorf("has %d tasks and keeps %d bytes, which are counted as %d and %d", recount.counts(), held, c.counts(), weights)
-	case s == nil && c.members.First == nil:
+	case s == nil && c.members.First == 0:
 		return errors.New("has an empty account")
 	case s != nil && s.wakes != s.alarm():
 		return fmt.Errorf("wakes at %d instead of %d", s.wakes, s.alarm())

@@ -4,6 +4,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/queuesettings"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 )
 
 // A limit on finished tasks drops the oldest task of the key that holds the most, so that one tenant does not
@@ -37,7 +38,7 @@ type Size [measures]uint64
 // holding is the finished tasks of one key in one pool.
 type holding struct {
 	account *Account
-	tasks   table.List[Member] // the oldest first
+	tasks   taskstore.List // the oldest first
 	size    Size
 	place   [measures]int32 // in holdings.largest
 }
@@ -63,13 +64,15 @@ func (h rankedHolding) Less(o rankedHolding) bool {
 
 func (h rankedHolding) SetIndex(i int) { h.place[h.by] = int32(i) }
 
-func inHolding(m *Member) *table.Links[Member] { return &m.inHolding }
-
 // Link follows a task into its queue's list of a pool.
-func (m *Member) Link(pool int) { m.Account.held[pool].tasks.Push(m, inHolding) }
+func (c *Account) Link(pool int, task *taskstore.Node) {
+	c.keys.table.Tasks.Push(&c.held[pool].tasks, taskstore.InHolding, task)
+}
 
 // Unlink undoes Link.
-func (m *Member) Unlink(pool int) { m.Account.held[pool].tasks.Remove(m, inHolding) }
+func (c *Account) Unlink(pool int, task *taskstore.Node) {
+	c.keys.table.Tasks.Unlink(&c.held[pool].tasks, taskstore.InHolding, task)
+}
 
 // CountHeld adds a finished task to the size of the key's holding if n is 1, and removes it if n is -1.
 func (c *Account) CountHeld(pool int, n int64, weight uint64) {
@@ -111,7 +114,7 @@ func (all *Keys) Largest(pool int, by Measure, share Size) (largest Holder) {
 	}
 	if ranked := keyed.largest[by]; len(ranked) > 0 && ranked[0].size[by] > most {
 		h := ranked[0]
-		return Holder{Large: true, Key: h.account.Key, Tasks: h.size[ByTasks], Oldest: h.tasks.First.id}
+		return Holder{Large: true, Key: h.account.Key, Tasks: h.size[ByTasks], Oldest: all.table.Tasks.ID(h.tasks.First)}
 	}
 	return largest
 }

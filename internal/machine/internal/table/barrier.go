@@ -47,6 +47,13 @@ func (b *Barrier) BeforeWrite(record any) {
 	}
 }
 
+// BeforeWriteNumber is BeforeWrite for a table whose records are [codec.Image.Numbered].
+func (b *Barrier) BeforeWriteNumber(n uint64) {
+	if len(b.images) > 0 {
+		b.save(codec.RecordID{Number: n})
+	}
+}
+
 func (b *Barrier) save(key codec.RecordID) {
 	b.open()
 	for _, im := range b.images {

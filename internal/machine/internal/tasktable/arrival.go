@@ -81,6 +81,6 @@ func (t *Table) diesOnArrival(a *table.Step, s *command.TaskSpec) bool {
 
 // failed reports whether a task is dead, cancelled or forgotten.
 func (t *Table) failed(id command.TaskID) bool {
-	y := t.byID.At(id)
+	y := t.peekID(id)
 	return y == nil || (y.place >= command.StateStopping && !succeeded(y.place))
 }

@@ -24,8 +24,8 @@ func (l *leftAttempt) Fields(k *codec.Coder) {
 
 // noteDeparture is called for a declaration that ends. A worker's values were for its own attempts, and go with it.
 func (q *queue) noteDeparture(d *declaration) {
-	if last := q.all.Last; last != nil && !d.Worker && d.Attempt != (command.Allowance{}) {
-		q.left = &leftAttempt{d.Attempt, last.id}
+	if last := q.all.Last; last != 0 && !d.Worker && d.Attempt != (command.Allowance{}) {
+		q.left = &leftAttempt{d.Attempt, q.table.tasks.ID(last)}
 	}
 }
 

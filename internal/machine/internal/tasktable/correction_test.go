@@ -24,8 +24,8 @@ func TestOneStepStoresTheClockCorrectionsOfAtMostItsBudget(t *testing.T) {
 		a.Allowed = budget
 		r.Due(a)
 		var alarms, windows int
-		for _, l := range r.alarms {
-			if l.at == hour {
+		for x := range r.tasks.All() {
+			if r.tasks.Alarm(x) == hour {
 				alarms++
 			}
 		}

@@ -24,7 +24,7 @@ type waiters struct {
 	tasks    map[command.TaskID]bool
 	lanes    map[*lane]bool // that have one of them
 	complete bool
-	cleared  map[*task]bool // by backward searches
+	cleared  map[command.TaskID]bool // by backward searches
 }
 
 // cycleFinder has the waiters of groups, by final task, while the tasks do not change.
@@ -32,7 +32,7 @@ type cycleFinder map[*task]*waiters
 
 // waitersOf returns nil for a group that does not wait for its members.
 func (f cycleFinder) waitersOf(t *Table, group command.TaskID) *waiters {
-	final := t.byID.At(group)
+	final := t.peekID(group)
 	if !final.collecting() {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (f cycleFinder) waitersOf(t *Table, group command.TaskID) *waiters {
 func (x *task) collecting() bool { return x.gathering() && x.place < command.StateStopping }
 
 func (t *Table) findWaiters(final *task) *waiters {
-	w := &waiters{tasks: map[command.TaskID]bool{final.id: true}, lanes: map[*lane]bool{}, cleared: map[*task]bool{}}
+	w := &waiters{tasks: map[command.TaskID]bool{final.id: true}, lanes: map[*lane]bool{}, cleared: map[command.TaskID]bool{}}
 	for found := []*task{final}; len(found) > 0; found = found[1:] {
 		for y := range t.dependents(found[0]) {
 			if w.tasks[y.id] {
@@ -68,15 +68,15 @@ func (t *Table) findWaiters(final *task) *waiters {
 // dependents yields the tasks that wait directly for an unfinished one.
 func (t *Table) dependents(x *task) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
-		if final := t.byID.At(x.memberOf()); final.collecting() && !yield(final) {
+		if final := t.peekID(x.memberOf()); final.collecting() && !yield(final) {
 			return
 		}
 		if x.lane != nil {
-			next := x.mates.Next
+			next := x.next()
 			if x.lane.head == x {
 				next = x.lane.blocked.First
 			}
-			if next != nil && !yield(next) {
+			if next != 0 && !yield(t.peek(next)) {
 				return
 			}
 		}
@@ -103,23 +103,23 @@ func (t *Table) holdsUp(w *waiters, l *lane, after []command.TaskID) bool {
 
 	open := slices.Clone(after)
 	if l != nil {
-		open = append(open, cmp.Or(l.blocked.Last, l.head).id)
+		open = append(open, cmp.Or(t.tasks.ID(l.blocked.Last), l.head.id))
 	}
 
 	for visited := 0; len(open) > 0 && visited < maxCycleSearch; open = open[1:] {
-		x := t.byID.At(open[0])
+		x := t.peekID(open[0])
 		if w.tasks[open[0]] {
 			// Tasks are marked before their predecessors are visited, so the marks are wrong once a search succeeds.
 			clear(w.cleared)
 			return true
 		}
-		if x == nil || x.place >= command.StateRunning || w.cleared[x] {
+		if x == nil || x.place >= command.StateRunning || w.cleared[x.id] {
 			continue
 		}
 
-		w.cleared[x], visited = true, visited+1
+		w.cleared[x.id], visited = true, visited+1
 		if x.place == command.StateBlocked {
-			open = append(open, cmp.Or(x.mates.Prev, x.lane.head).id)
+			open = append(open, cmp.Or(t.tasks.ID(x.prev()), x.lane.head.id))
 		}
 		if x.held() {
 			open = append(open, x.more.ties.after...)

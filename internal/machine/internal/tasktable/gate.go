@@ -51,7 +51,7 @@ func (t *Table) Gate(a *table.Step, key string, c *command.Submit, answer *comma
 		if !c.Tasks[i].Gated {
 			continue
 		}
-		x := t.byID.At(id)
+		x := t.task(id)
 		if x == nil || (x.place >= command.StateRunning && x.place != command.StateDead) {
 			continue
 		}

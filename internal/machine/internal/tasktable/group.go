@@ -74,7 +74,7 @@ func (x *task) abandonAt() uint64 {
 
 // finalTask returns the final task of a group, or nil.
 func (t *Table) finalTask(queue string, id command.TaskID) *task {
-	if x := t.byID.At(id); x.members() != nil && x.queue.settings.Queue == queue {
+	if x := t.peekID(id); x.members() != nil && x.queue.settings.Queue == queue {
 		return x
 	}
 	return nil
@@ -116,7 +116,7 @@ func (t *Table) countMember(a *table.Step, x *task, from, to command.TaskState) 
 	if x.memberOf() == 0 {
 		return
 	}
-	final := t.byID.At(x.memberOf())
+	final := t.task(x.memberOf())
 	g := final.members()
 	if g == nil {
 		return
@@ -171,7 +171,7 @@ func (t *Table) describeGroups(x *task, d *command.TaskDetails) {
 func (t *Table) checkGroups() error {
 	pending := map[command.TaskID]uint64{}
 	var finals []*task
-	for x := range t.byID.All() {
+	for x := range t.all() {
 		if id := x.memberOf(); id != 0 && x.place < command.StateDone {
 			pending[id]++
 		}

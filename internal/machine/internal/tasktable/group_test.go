@@ -14,7 +14,7 @@ func TestOnlyAnOpenGroupWithoutWorkIsAbandoned(t *testing.T) {
 	s := r.open()
 	submit := func(g command.Grouping) *task {
 		r.do(s, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Grouping: g}}})
-		return r.queues["q"].all.Last
+		return r.unpacked(r.queues["q"].all.Last)
 	}
 	idle, busy := submit(command.Grouping{Opens: true}), submit(command.Grouping{Opens: true})
 	submit(command.Grouping{Group: busy.id, GroupQueue: "q"})

@@ -56,7 +56,7 @@ func (d *keyDriver) put(key string, n int) {
 func (d *keyDriver) replaceRunning() int {
 	var ends []command.End
 	var specs []command.TaskSpec
-	for x := d.Table.worker(d.worker.ID, "q").claims.First; x != nil; x = x.mates.Next {
+	for x := range d.Table.worker(d.worker.ID, "q").claimed() {
 		ends = append(ends, command.End{ID: x.id, Claim: x.claim, How: command.EndDone})
 		specs = append(specs, command.TaskSpec{FairKey: x.fairKey()})
 	}

@@ -83,13 +83,13 @@ func (t *Table) deleteKeyTasks(a *table.Step, c *fairkeys.Account, most int, ans
 		if id > answer.UpTo || answer.Left {
 			break
 		}
-		switch x := t.byID.At(id); {
-		case x.place == command.StateStopping:
+		switch {
+		case t.stateOfTask(id) == command.StateStopping:
 			answer.Stopping++
 		case len(part) == most:
 			answer.Left = true
 		default:
-			part = append(part, x)
+			part = append(part, t.task(id))
 		}
 	}
 

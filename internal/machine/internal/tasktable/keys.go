@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -14,7 +15,7 @@ type keyed struct {
 	keys          *fairkeys.Keys
 	table         *Table
 	queue         *queue
-	oldestUnkeyed [fairkeys.Pools]*task // of the finished tasks
+	oldestUnkeyed [fairkeys.Pools]taskstore.Ref // of the finished tasks
 }
 
 func (k *keyed) Settings() *command.QueueSettings { return &k.queue.settings }
@@ -44,13 +45,13 @@ func (x *task) account() *fairkeys.Account {
 	if x.more == nil || x.more.ties == nil {
 		return nil
 	}
-	return x.more.ties.key.Account
+	return x.more.ties.account
 }
 
 // openAccount returns the account of a key, which it adds if there is none.
 func (t *Table) openAccount(q *queue, key string) *fairkeys.Account {
 	if q.keyed == nil {
-		q.keyed = &keyed{table: t, queue: q, oldestUnkeyed: [...]*task{resultPool: q.finished.First, letterPool: q.letters.First}}
+		q.keyed = &keyed{table: t, queue: q, oldestUnkeyed: [...]taskstore.Ref{resultPool: q.finished.First, letterPool: q.letters.First}}
 		q.keyed.keys = t.fairKeys.NewKeys(q.keyed)
 	}
 	return q.keyed.keys.Open(key)
@@ -58,17 +59,17 @@ func (t *Table) openAccount(q *queue, key string) *fairkeys.Account {
 
 // enroll adds a task to the lists that are in the order of the submits.
 func (x *task) enroll() {
-	x.queue.all.Push(x, inQueue)
+	x.store().Push(&x.queue.all, taskstore.InQueue, &x.Node)
 	if x.account() != nil {
-		x.more.ties.key.Enroll(x.id)
+		x.account().Enroll(&x.Node)
 	}
 }
 
 // unenroll undoes enroll for a task that is forgotten.
 func (x *task) unenroll() {
-	x.queue.all.Remove(x, inQueue)
+	x.store().Unlink(&x.queue.all, taskstore.InQueue, &x.Node)
 	if x.account() != nil {
-		x.more.ties.key.Unenroll()
+		x.account().Unenroll(&x.Node)
 	}
 }
 
@@ -77,9 +78,9 @@ func (k *keyed) link(x *task) {
 	switch pool := x.pool(); {
 	case pool >= fairkeys.Pools:
 	case x.account() != nil:
-		x.more.ties.key.Link(pool)
-	case k.oldestUnkeyed[pool] == nil:
-		k.oldestUnkeyed[pool] = x
+		x.account().Link(pool, &x.Node)
+	case k.oldestUnkeyed[pool] == 0:
+		k.oldestUnkeyed[pool] = x.Ref()
 	}
 }
 
@@ -88,17 +89,19 @@ func (k *keyed) unlink(x *task) {
 	switch pool := x.pool(); {
 	case pool >= fairkeys.Pools:
 	case x.account() != nil:
-		x.more.ties.key.Unlink(pool)
-	case k.oldestUnkeyed[pool] == x:
-		k.oldestUnkeyed[pool] = firstUnkeyed(x.mates.Next)
+		x.account().Unlink(pool, &x.Node)
+	case k.oldestUnkeyed[pool] == x.Ref():
+		k.oldestUnkeyed[pool] = k.table.firstUnkeyed(x.next())
 	}
 }
 
-func firstUnkeyed(x *task) *task {
-	for x != nil && x.account() != nil {
-		x = x.mates.Next
+func (t *Table) firstUnkeyed(from taskstore.Ref) taskstore.Ref {
+	for x := range t.walk(from, (*task).next) {
+		if x.account() == nil {
+			return x.Ref()
+		}
 	}
-	return x
+	return 0
 }
 
 // countHeld adds a finished task to what its key holds if n is 1, and removes it if n is -1.
@@ -117,11 +120,11 @@ func (q *queue) largestHolder(pool int, by fairkeys.Measure) fairkeys.Holder {
 func (t *Table) victim(q *queue, pool int, by fairkeys.Measure) *task {
 	switch h := q.largestHolder(pool, by); {
 	case !h.Large || !t.limitsKeys():
-		return q.keptIn(pool).First
+		return t.unpacked(q.keptIn(pool).First)
 	case h.Key == "":
-		return q.keyed.oldestUnkeyed[pool]
+		return t.unpacked(q.keyed.oldestUnkeyed[pool])
 	default:
-		return t.byID.At(h.Oldest)
+		return t.task(h.Oldest)
 	}
 }
 
@@ -152,13 +155,13 @@ func (t *Table) checkKeys() error {
 		}
 
 		all = append(all, q.keys())
-		if q.keyed.oldestUnkeyed != [...]*task{firstUnkeyed(q.finished.First), firstUnkeyed(q.letters.First)} {
+		if q.keyed.oldestUnkeyed != [...]taskstore.Ref{t.firstUnkeyed(q.finished.First), t.firstUnkeyed(q.letters.First)} {
 			return fmt.Errorf("tasks: the oldest finished task of %q without a key is not known", name)
 		}
 	}
 
 	return t.fairKeys.Check(all, func(id command.TaskID) (command.TaskState, int, uint64) {
-		x := t.byID.At(id)
+		x := t.peekID(id)
 		return x.place, x.pool(), x.keptBytes() + taskRoom
 	})
 }

@@ -1,11 +1,11 @@
 package tasktable
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -17,8 +17,7 @@ func (t *Table) ordersRedrives() bool { return t.shared.ClusterVersion >= versio
 // block moves a task that has joined a lane to its place among the blocked tasks.
 func (t *Table) block(x *task) {
 	l := x.lane
-	last := l.blocked.Last
-	if last == nil || last.id < x.id || !t.ordersRedrives() {
+	if t.tasks.ID(l.blocked.Last) < x.id || !t.ordersRedrives() {
 		t.move(x, command.StateBlocked, nil)
 		return
 	}
@@ -29,14 +28,14 @@ func (t *Table) block(x *task) {
 	l.inserted = x.id
 }
 
-// blockedBefore returns the last blocked task of a lane that is older than id, or nil. It begins at the
+// blockedBefore returns the last blocked task of a lane that is older than id, or 0. It begins at the
 // last insertion if it can, because a large redrive would otherwise take quadratic time.
-func (t *Table) blockedBefore(l *lane, id command.TaskID) (prev *task) {
+func (t *Table) blockedBefore(l *lane, id command.TaskID) (prev taskstore.Ref) {
 	next := l.blocked.First
-	if x := t.byID.At(l.inserted); x != nil && x.lane == l && x.place == command.StateBlocked && x.id < id {
-		next = x
+	if x := t.peekID(l.inserted); x != nil && x.lane == l && x.place == command.StateBlocked && x.id < id {
+		next = x.Ref()
 	}
-	for ; next != nil && next.id < id; next = next.mates.Next {
+	for ; next != 0 && t.tasks.ID(next) < id; next = t.tasks.Next(next, taskstore.InPlace) {
 		prev = next
 	}
 	return prev
@@ -45,7 +44,7 @@ func (t *Table) blockedBefore(l *lane, id command.TaskID) (prev *task) {
 // yieldsLane reports whether the head of a lane has an older task behind it.
 func (t *Table) yieldsLane(head *task) bool {
 	l := head.lane
-	return l != nil && l.blocked.First != nil && l.blocked.First.id < head.id && t.ordersRedrives()
+	return l != nil && l.blocked.First != 0 && t.tasks.ID(l.blocked.First) < head.id && t.ordersRedrives()
 }
 
 // displace blocks the head of a lane, which keeps its backoff, and lets the oldest task go.
@@ -71,9 +70,9 @@ func (t *Table) closesLaneCycle(x *task) bool {
 
 	later := l.head
 	if later.id < x.id {
-		later = l.blocked.First
-		if prev := t.blockedBefore(l, x.id); prev != nil {
-			later = prev.mates.Next
+		later = t.peek(l.blocked.First)
+		if prev := t.blockedBefore(l, x.id); prev != 0 {
+			later = t.peek(t.tasks.Next(prev, taskstore.InPlace))
 		}
 	}
 	if later == nil {
@@ -86,21 +85,20 @@ func (t *Table) closesLaneCycle(x *task) bool {
 
 // SortLanes is the migration to version 9 that orders the tasks which were redriven before.
 func (t *Table) SortLanes() {
-	byID := func(a, b *task) int { return cmp.Compare(a.id, b.id) }
-	var blocked []*task
+	var blocked []command.TaskID
 	for _, q := range t.queues { // in any order: no lane depends on another
 		for _, l := range q.lanes {
 			blocked = blocked[:0]
-			for x := l.blocked.First; x != nil; x = x.mates.Next {
-				blocked = append(blocked, x)
+			for r := l.blocked.First; r != 0; r = t.tasks.Next(r, taskstore.InPlace) {
+				blocked = append(blocked, t.tasks.ID(r))
 			}
-			if slices.IsSortedFunc(blocked, byID) {
+			if slices.IsSorted(blocked) {
 				continue
 			}
 
-			slices.SortFunc(blocked, byID)
-			for _, x := range blocked {
-				t.move(x, command.StateBlocked, nil)
+			slices.Sort(blocked)
+			for _, id := range blocked {
+				t.move(t.task(id), command.StateBlocked, nil)
 			}
 		}
 	}

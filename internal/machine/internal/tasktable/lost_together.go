@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 )
 
 // No rule cures a worker that runs more tasks than its memory holds, so queries count the tasks that were
 // lost together for an operator. The count is derived from what each cluster version stores anyway.
 
 const (
-	reportedLosses = 3
+	reportedLosses = 3             // a task with as many is never packed
 	reportedFor    = 3600 * second // after the last loss, because a task may run for days
 	reportSample   = 256           // tasks of one list, or backlogs of one heap, that a query examines
 )
@@ -52,8 +53,9 @@ func (x *task) lostTogether(now moment) bool {
 // countVictims counts the tasks that have recently died of shared losses, if there are several. Each such
 // death excuses the other tasks, so with a backlog the dead ones are often the only sign that the crashes go on.
 func (q *queue) countVictims(now moment) (n uint64) {
-	for x, i := q.letters.Last, 0; x != nil && i < reportSample; x, i = x.mates.Prev, i+1 {
-		if x.lost > reportedLosses && x.recentLosses(now) > 0 { // a task that ran alone dies sooner
+	t := q.table
+	for r, i := q.letters.Last, 0; r != 0 && i < reportSample; r, i = t.tasks.Prev(r, taskstore.InPlace), i+1 {
+		if x := t.resident(r); x != nil && x.lost > reportedLosses && x.recentLosses(now) > 0 { // a task that ran alone dies sooner
 			n++
 		}
 	}
@@ -63,26 +65,26 @@ func (q *queue) countVictims(now moment) (n uint64) {
 	return n
 }
 
-func (l *taskList) countLostTogether(now moment) (n uint64) {
-	for x, i := l.First, 0; x != nil && i < reportSample; x, i = x.mates.Next, i+1 {
-		if x.lostTogether(now) {
+func (t *Table) lostTogetherIn(l *taskList, now moment) (n uint64) {
+	for r, i := l.First, 0; r != 0 && i < reportSample; r, i = t.tasks.Next(r, taskstore.InPlace), i+1 {
+		if x := t.resident(r); x != nil && x.lostTogether(now) {
 			n++
 		}
 	}
 	return n
 }
 
-// countLostTogether examines the ready tasks of a line.
-func (l *line) countLostTogether(now moment) (n uint64) {
+// lostTogetherInLine examines the ready tasks of a line.
+func (t *Table) lostTogetherInLine(l *line, now moment) (n uint64) {
 	for p := range l.ready {
 		for _, r := range [...]rank{suspects, lost} {
-			n += l.ready[p][r].countLostTogether(now)
+			n += t.lostTogetherIn(&l.ready[p][r], now)
 			if l.turns == nil {
 				continue
 			}
 			backlogs := l.turns[p][r]
 			for _, b := range backlogs[:min(len(backlogs), reportSample)] {
-				n += b.tasks.countLostTogether(now)
+				n += t.lostTogetherIn(&b.tasks, now)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func TestDemandsThatNobodyMeetsCostLittle(t *testing.T) {
 	l := q.choosy[0]
 	l.needs = []string{"node 1"}
 	x, _ := q.match(new(bool))
-	require.Nil(t, x)
+	require.Zero(t, x)
 	l.vain = false
 	x, _ = q.match(new(bool))
 	require.NotNil(t, x)

@@ -25,8 +25,8 @@ func (t *Table) MigrateToThird() {
 		for i := range q.declared {
 			q.declared[i].Rank = uint64(i + 1)
 		}
-		for x := q.letters.First; x != nil; {
-			next := x.mates.Next
+		for x := t.unpacked(q.letters.First); x != nil; {
+			next := t.unpacked(x.next())
 			t.migrateLetter(x, untold)
 			x = next
 		}
@@ -45,7 +45,7 @@ func (t *Table) MigrateToThird() {
 func (t *Table) migrateLetter(x *task, untold map[command.TaskID]bool) {
 	if x.held() {
 		x.tie().after = slices.DeleteFunc(x.tie().after, func(id command.TaskID) bool {
-			y := t.byID.At(id)
+			y := t.peekID(id)
 			return untold[id] || (y != nil && succeeded(y.place))
 		})
 		for _, id := range x.more.ties.after {

@@ -61,7 +61,7 @@ func (u *unique) memory() int64 { return uniqueMemory + int64(len(u.key)) }
 
 // hasFinished reports whether a task has finished, in which case it may also be forgotten.
 func (t *Table) hasFinished(id command.TaskID) bool {
-	x := t.byID.At(id)
+	x := t.peekID(id)
 	return x == nil || x.place >= command.StateDone
 }
 
@@ -95,7 +95,7 @@ func (t *Table) CheckObserved() error {
 				want.outliving += u.memory()
 			}
 		}
-		for x := q.all.First; x != nil; x = x.peers.Next {
+		for x := range q.submits() {
 			if x.more != nil {
 				want.asides[holderOf(x.place)] += uint64(x.more.counted)
 			}

@@ -66,7 +66,7 @@ func (q *queue) occupancy(clock uint64) QueueOccupancy {
 		o.DeferredBytes = int64(float64(o.Bytes) * float64(q.deferred) / float64(q.pending+o.Unfinished*taskRoom))
 	}
 
-	for _, x := range []*task{q.scheduled.Last, q.retrying.Last} {
+	for _, x := range []*task{q.table.peek(q.scheduled.Last), q.table.peek(q.retrying.Last)} {
 		if x != nil {
 			o.LastReturned = max(o.LastReturned, x.claim)
 		}

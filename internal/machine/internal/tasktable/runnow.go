@@ -6,7 +6,7 @@ import (
 )
 
 func (t *Table) runNow(a *table.Step, c *command.RunNow) command.Result {
-	x := t.byID.At(c.ID)
+	x := t.task(c.ID)
 	switch {
 	case x == nil || x.queue.settings.Queue != c.Queue:
 		return command.Result{Code: command.NotFound}

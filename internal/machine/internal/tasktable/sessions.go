@@ -27,11 +27,11 @@ func (t *Table) DeferCleanup(a *table.Step, s *table.Session) {
 func (t *Table) CleanUp(a *table.Step, s *table.Session, more func() bool) (finished bool) {
 	if o := t.owners[s.ID]; o != nil {
 		for len(o.workers) > 0 {
-			for w := o.workers[0]; w.claims.First != nil; {
+			for w := o.workers[0]; w.claims.First != 0; {
 				if !more() {
 					return false
 				}
-				t.takeBack(a, w.claims.First, s.Crashed, s.OneClaim)
+				t.takeBack(a, t.resident(w.claims.First), s.Crashed, s.OneClaim)
 			}
 			o.changing()
 			o.workers = o.workers[1:]

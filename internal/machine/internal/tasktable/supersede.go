@@ -1,11 +1,9 @@
 package tasktable
 
-import "github.com/clatter-go/clatter/internal/machine/internal/table"
+import "github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 
 // The last payload of a debounce key runs last. From version 4 on, a debounced submit therefore marks
 // the earlier tasks of its key that are running or dead. Those are neither retried nor redriven.
-
-func amongHolders(x *task) *table.Links[task] { return &x.more.memo.holders }
 
 // formerKey returns the unique key that a task has lost, unless a debounced submit has superseded it.
 func (x *task) formerKey() string {
@@ -22,10 +20,10 @@ func (x *task) addFormerHolder() {
 		return
 	}
 	if q.formerHolders == nil {
-		q.formerHolders = map[string]table.List[task]{}
+		q.formerHolders = map[string]taskstore.List{}
 	}
 	holders := q.formerHolders[key]
-	holders.Push(x, amongHolders)
+	x.store().Push(&holders, taskstore.AmongHolders, &x.Node)
 	q.formerHolders[key] = holders
 }
 
@@ -33,8 +31,8 @@ func (x *task) addFormerHolder() {
 func (x *task) dropMemo() {
 	if q, key := x.queue, x.formerKey(); key != "" {
 		holders := q.formerHolders[key]
-		holders.Remove(x, amongHolders)
-		if holders.First == nil {
+		x.store().Unlink(&holders, taskstore.AmongHolders, &x.Node)
+		if holders.First == 0 {
 			delete(q.formerHolders, key)
 		} else {
 			q.formerHolders[key] = holders
@@ -48,10 +46,10 @@ func (t *Table) supersede(q *queue, key string) {
 	if !t.fourth() {
 		return
 	}
-	for holders := q.formerHolders[key]; holders.First != nil; {
-		x := holders.First
+	for holders := q.formerHolders[key]; holders.First != 0; {
+		x := t.unpacked(holders.First)
 		x.changing()
-		holders.Remove(x, amongHolders)
+		x.store().Unlink(&holders, taskstore.AmongHolders, &x.Node)
 		x.more.memo.superseded = true
 	}
 	delete(q.formerHolders, key)

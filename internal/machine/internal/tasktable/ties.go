@@ -18,8 +18,8 @@ type ties struct {
 	next  []*task            // those that wait for it, in the order of their submits
 	own   *command.Allowance // nil if it has none
 
-	key        fairkeys.Member
-	untilStart bool // its unique key is free once it is assigned
+	account    *fairkeys.Account // of its fair key; nil if it has none
+	untilStart bool              // its unique key is free once it is assigned
 
 	members  *group         // nil unless it is the final task of a group
 	memberOf command.TaskID // the final task of its group; 0 is none
@@ -55,7 +55,7 @@ func (x *task) allow(own command.Allowance) {
 // group keeps a task's FairKey and UntilStart. Tasks that have neither take no room for them.
 func (t *Table) group(x *task, fairKey string, untilStart bool) {
 	if fairKey != "" {
-		x.tie().key.Account = t.openAccount(x.queue, fairKey)
+		x.tie().account = t.openAccount(x.queue, fairKey)
 	}
 	if untilStart {
 		x.tie().untilStart = true
@@ -66,7 +66,7 @@ func (t *Table) group(x *task, fairKey string, untilStart bool) {
 // forgotten one counts as cancelled: at cluster version 3, CheckSubmit can overlook it.
 func (t *Table) follow(x *task, after []command.TaskID) (broken failure) {
 	for _, id := range after {
-		y := t.byID.At(id)
+		y := t.task(id)
 		if y == nil && id > x.id { // or a later task with that ID would become its predecessor in a snapshot
 			id = 0
 		}
@@ -89,6 +89,7 @@ func (t *Table) follow(x *task, after []command.TaskID) (broken failure) {
 // lead files a task that waits, in the order of the submits: a snapshot brings them back
 // in that order. It may be there already, if it has died of something else and was redriven.
 func (s *ties) lead(x *task) {
+	x.pinned = true
 	if i, found := s.find(x); !found {
 		s.next = slices.Insert(s.next, i, x)
 	}
@@ -105,7 +106,7 @@ func succeeded(s command.TaskState) bool {
 // watch has x told when a predecessor succeeds, even if either is dead in between. From version 3 on,
 // the list of a dead task thus has only predecessors that have not succeeded, including forgotten ones.
 func (t *Table) watch(x *task, id command.TaskID) {
-	if y := t.byID.At(id); t.third() && y != nil && (y.place < command.StateStopping || y.place == command.StateDead) {
+	if y := t.task(id); t.third() && y != nil && (y.place < command.StateStopping || y.place == command.StateDead) {
 		y.tie().lead(x)
 	}
 }
@@ -116,7 +117,7 @@ func (t *Table) unwatch(x *task) {
 		return
 	}
 	for _, id := range x.more.ties.after {
-		y := t.byID.At(id)
+		y := t.resident(t.tasks.Find(id)) // a packed one has no successors
 		if y == nil || y.more == nil || y.more.ties == nil {
 			continue
 		}
@@ -148,7 +149,7 @@ func (t *Table) wait(x *task) {
 	after := x.more.ties.after
 	x.more.ties.after = nil
 	t.follow(x, slices.DeleteFunc(after, func(id command.TaskID) bool {
-		return t.byID.At(id) == nil || t.byID.At(id).place >= command.StateStopping
+		return t.tasks.Find(id) == 0 || t.stateOfTask(id) >= command.StateStopping
 	}))
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 func (t *Table) updateTask(a *table.Step, c *command.UpdateTask) command.Result {
-	x := t.byID.At(c.ID)
+	x := t.task(c.ID)
 	switch {
 	case len(c.Payload) > command.MaxPayload:
 		return table.Invalid(fmt.Sprintf("a payload has at most %d bytes, not %d", command.MaxPayload, len(c.Payload)))
@@ -34,7 +34,7 @@ func (t *Table) updateTask(a *table.Step, c *command.UpdateTask) command.Result 
 
 // updateGrowth returns the bytes that an update adds.
 func (t *Table) updateGrowth(c *command.UpdateTask) uint64 {
-	if x := t.byID.At(c.ID); x != nil {
+	if x := t.peekID(c.ID); x != nil {
 		return x.growth(c.Payload, x.carry())
 	}
 	return 0
@@ -46,12 +46,12 @@ func (x *task) growth(payload []byte, carry string) uint64 {
 	return size - min(size, x.burden())
 }
 
-// replaced returns the task that a debounced submit changes, or nil if that makes a new one. q may be nil.
+// replaced peeks at the task that a debounced submit changes. It returns nil if that makes a new one. q may be nil.
 func (t *Table) replaced(q *queue, s *command.TaskSpec) *task {
 	if !s.Replace || q == nil || q.uniques[s.Unique] == nil {
 		return nil
 	}
-	if x := t.byID.At(q.uniques[s.Unique].id); x != nil && x.place < command.StateRunning {
+	if x := t.peekID(q.uniques[s.Unique].id); x != nil && x.place < command.StateRunning {
 		return x
 	}
 	return nil
@@ -61,6 +61,9 @@ func (t *Table) replaced(q *queue, s *command.TaskSpec) *task {
 // of the key's task already, and then the key passes to a new one.
 func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 	x := t.replaced(q, s)
+	if x != nil {
+		x = t.unpacked(x.Ref())
+	}
 	if x != nil && x.attempt > 0 { // a new burst begins
 		x.changing()
 		x.submitted = a.Wall

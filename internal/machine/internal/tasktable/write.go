@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -91,54 +92,70 @@ func writeOwnerOrWorker(k *codec.Coder, id codec.RecordID) (link any, ok bool) {
 	if k.Has(version.Second) {
 		k.Uint64(&w.reader)
 	}
-	return w.claims.First, true
+	return w.queue.table.tasks.ID(w.claims.First), true
 }
 
 // taskWriter writes lists of tasks. It notes where each list begins at once, and follows the lists later.
 type taskWriter struct {
 	k     *codec.Coder
 	image *codec.Image
-	heads []*task // of the lists that were added since the last flush
+	heads []command.TaskID // of the lists that were added since the last flush
+
+	table *Table
+	room  *taskCopy
+	last  *task // that writeTask has written
 }
 
 // writeTasks writes all tasks: by queue and place, then by worker. Blocked tasks come last, because
 // a lane is known by its head.
 func (t *Table) writeTasks(k *codec.Coder, owners *ownerImage) {
-	k.Count(t.byID.Len())
-	w := &taskWriter{k: k, image: new(table.Barrier).Freeze(k, writeTask)}
+	k.Count(t.tasks.Len())
+	w := &taskWriter{k: k, table: t}
+	w.image = new(table.Barrier).Freeze(k, w.writeTask)
 	var queues []*queue
 	var newest command.TaskID
 	for _, q := range t.sortedQueues(k) {
-		if q.all.Last != nil {
-			queues, newest = append(queues, q), max(newest, q.all.Last.id)
+		if q.all.Last != 0 {
+			queues, newest = append(queues, q), max(newest, t.tasks.ID(q.all.Last))
 			q.savedTasks.Share(k, w.image)
 			w.addQueue(q)
 		}
 	}
-	w.image.Newer = func(id codec.RecordID) bool { return id.Addr.(*task).id > newest }
-	w.image.Number = func(id codec.RecordID) uint64 { return uint64(id.Addr.(*task).id) }
-	w.image.Splice = spliceTask
+	w.image.Newer = func(id codec.RecordID) bool { return id.Number > uint64(newest) }
+	w.image.Numbered, w.image.Splice = true, w.spliceTask
 	w.addClaims(owners)
 	for _, q := range queues {
 		if q.count[command.StateBlocked] > 0 { // a lane without blocked tasks adds nothing, so only move needs the barrier
-			w.addLinked(table.FreezeMap(k, &q.savedLanes, q.lanes, func(_ *codec.Coder, _ string, l *lane) any { return l.blocked.First }))
+			w.addLinked(table.FreezeMap(k, &q.savedLanes, q.lanes, func(_ *codec.Coder, _ string, l *lane) any { return t.tasks.ID(l.blocked.First) }))
 		}
 	}
 	w.flush()
 }
 
-// writeTask writes a task with its length in front, so that it can gain fields.
-func writeTask(k *codec.Coder, id codec.RecordID) (next any, ok bool) {
-	x := id.Addr.(*task)
+// writeTask writes a task with its length in front, so that it can gain fields. Its link is the difference to the
+// ID of the next task, or nil: a small number needs no allocation as an interface.
+func (w *taskWriter) writeTask(k *codec.Coder, id codec.RecordID) (link any, ok bool) {
+	t := w.table
+	x := t.peekInto(t.tasks.Find(command.TaskID(id.Number)), &w.room)
+	if w.last = x; x == nil {
+		return nil, false
+	}
+
 	s, at := x.stored(), k.BeginElement()
 	s.Fields(k)
 	k.PrefixLength(at)
-	return x.mates.Next, true
+	if next := x.next(); next != 0 {
+		link = t.tasks.ID(next) - x.id
+	}
+	return link, true
 }
 
 // spliceTask lets a view share the payload, checkpoint and result of a task. They are replaced, but never written to.
-func spliceTask(id codec.RecordID, encoded []byte) *codec.Spliced {
-	x := id.Addr.(*task)
+func (w *taskWriter) spliceTask(_ codec.RecordID, encoded []byte) *codec.Spliced {
+	x := w.last
+	if x == nil {
+		return nil
+	}
 	if x.more == nil {
 		return codec.Splice(encoded, x.payload)
 	}
@@ -163,8 +180,8 @@ func (w *taskWriter) addQueue(q *queue) {
 }
 
 func (w *taskWriter) add(l *taskList) {
-	if l.First != nil {
-		w.heads = append(w.heads, l.First)
+	if l.First != 0 {
+		w.heads = append(w.heads, w.table.tasks.ID(l.First))
 	}
 }
 
@@ -177,9 +194,9 @@ func (w *taskWriter) addLinked(owners *table.MapImage) {
 				return
 			}
 			switch link, _ := owners.Link(k, codec.RecordID{Name: name}); heads := link.(type) {
-			case *task:
+			case command.TaskID:
 				w.follow(k, heads)
-			case []*task:
+			case []command.TaskID:
 				w.follow(k, heads...)
 			}
 		}
@@ -193,7 +210,7 @@ func (w *taskWriter) addClaims(im *ownerImage) {
 			workers, _ := im.Link(k, codec.RecordID{Addr: im.owners[i]})
 			for _, one := range workers.([]*worker) {
 				first, _ := im.Link(k, codec.RecordID{Addr: one})
-				w.follow(k, first.(*task))
+				w.follow(k, first.(command.TaskID))
 				k.Yield()
 			}
 		}
@@ -206,17 +223,30 @@ func (w *taskWriter) flush() {
 	w.k.Defer(func(k *codec.Coder) { w.follow(k, heads...) })
 }
 
-func (w *taskWriter) follow(k *codec.Coder, heads ...*task) {
-	for _, x := range heads {
-		for x != nil && k.Yield() {
-			next, _ := w.image.Write(k, codec.RecordID{Addr: x})
-			x, _ = next.(*task)
+func (w *taskWriter) follow(k *codec.Coder, heads ...command.TaskID) {
+	for _, id := range heads {
+		for more := id != 0; more && k.Yield(); {
+			link, _ := w.image.Write(k, codec.RecordID{Number: uint64(id)})
+			step, linked := link.(command.TaskID)
+			id, more = id+step, linked
 		}
 	}
 }
 
 // changing is the write barrier of a task.
-func (x *task) changing() { x.queue.savedTasks.BeforeWrite(x) }
+func (x *task) changing() {
+	if x.detached { // the change would be lost on this replica alone, so Apply halts instead
+		panic("tasks: a copy of a packed task is changed")
+	}
+	x.queue.savedTasks.BeforeWriteNumber(uint64(x.id))
+}
+
+// relinking is the write barrier of a task whose successor changes. It may be packed, and r may be 0.
+func (q *queue) relinking(r taskstore.Ref) {
+	if r != 0 {
+		q.savedTasks.BeforeWriteNumber(uint64(q.table.tasks.ID(r)))
+	}
+}
 
 // changing is the write barrier of an owner and its list of workers.
 func (o *owner) changing() { o.saved.BeforeWrite(o) }

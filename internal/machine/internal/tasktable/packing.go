@@ -1,0 +1,247 @@
+package tasktable
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"strings"
+	"unsafe"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
+)
+
+const (
+	pagesAtOnce    = 512     // that one command packs
+	maxCopiedCarry = 128     // bytes; the tasks of a batch share a longer one
+	maxPackedTexts = 2 << 10 // bytes of a task's checkpoint, result and errors; beside more, its record hardly counts
+)
+
+// Store returns the store of the tasks, for tests of its layout.
+func (t *Table) Store() *taskstore.Store { return t.tasks }
+
+// Pack packs all tasks that commands would have packed, in a table that was just read.
+func (t *Table) Pack() { t.pack(math.MaxInt) }
+
+func (t *Table) pack(pages int) {
+	if t.tasks.PackDue() {
+		t.tasks.Pack(pages, encodeTask, func(n *taskstore.Node) { taskOf(n).detached = true })
+	}
+}
+
+// waitsLong reports whether tasks may gather in a state. Results are limited, and a busy queue soon drops them.
+func waitsLong(s command.TaskState) bool {
+	return (s != command.StateNone && s < command.StateRunning) || s == command.StateDead
+}
+
+// packable reports whether nothing points to a task that waits, and a record can hold all that it has.
+func (x *task) packable() bool {
+	switch m := x.more; {
+	case x.pinned, x.lane != nil && x.lane.head == x, x.losses() != nil, x.lost >= reportedLosses:
+		return false
+	case m == nil:
+		return true
+	case m.unique != nil, len(m.checkpoint)+len(m.value)+len(m.err)+int(m.log.Size()) > maxPackedTexts:
+		return false
+	}
+
+	s := x.more.ties
+	return s == nil || (s.line == nil && len(s.after) == 0 && len(s.next) == 0 && s.members == nil && s.gate == "")
+}
+
+// taskCopy is a packed task that was decoded. Its bytes and strings may point into the pack.
+type taskCopy struct {
+	task  task
+	more  extras
+	ties  ties
+	carry string
+
+	reader codec.Coder
+}
+
+// The first number of a record has the place, rank and priority of its task, and says which parts follow.
+const (
+	rankShift     = 4
+	priorityShift = 6
+)
+
+const (
+	hasAttempts = 1 << (10 + iota)
+	hasLane
+	hasExtras
+	hasTies
+)
+
+// encodeTask is a [taskstore.Encoder]. decode must change with it.
+func encodeTask(n *taskstore.Node, r *taskstore.Record) bool {
+	x := taskOf(n)
+	if !x.packable() {
+		return false
+	}
+
+	head := uint64(x.place) | uint64(x.rank)<<rankShift | uint64(x.priority)<<priorityShift
+	if x.claim != 0 || x.attempt|x.lost != 0 || x.crashes != 0 {
+		head |= hasAttempts
+	}
+	if x.lane != nil {
+		head |= hasLane
+	}
+	if x.more != nil {
+		head |= hasExtras
+	}
+	if x.more != nil && x.more.ties != nil {
+		head |= hasTies
+	}
+
+	payload, carry, since := x.payload, x.carry(), x.submitted-r.Base
+	if len(payload) >= codec.MinShared {
+		payload, r.Large.Payload = nil, payload
+	}
+	if len(carry) > maxCopiedCarry {
+		carry, r.Large.Carry = "", carry
+	}
+
+	k := &x.queue.table.scratch.packer
+	*k = codec.Writer(r.Bytes, 0)
+	k.Uint64(&head)
+	k.Uint64(&x.queue.number)
+	k.Int64(&since)
+	k.Bytes(&payload)
+	if head&hasAttempts != 0 {
+		x.attemptFields(k)
+	}
+	if head&hasLane != 0 {
+		k.String(&x.lane.key)
+	}
+	if head&hasExtras != 0 {
+		k.String(&carry)
+		x.more.packedFields(k)
+	}
+	if head&hasTies != 0 {
+		k.String(new(x.fairKey()))
+		x.more.ties.packedFields(k)
+	}
+	r.Bytes = k.Written()
+	return true
+}
+
+// decode reads a packed task into c.
+func (t *Table) decode(ref taskstore.Ref, c *taskCopy) *task {
+	x := &c.task
+	*x = task{id: t.tasks.ID(ref), detached: true}
+	r := t.tasks.Read(ref, &x.Node)
+
+	var head, queue uint64
+	k := &c.reader
+	*k = codec.Reader(r.Bytes, 0)
+	k.Uint64(&head)
+	k.Uint64(&queue)
+	k.Int64(&x.submitted)
+	k.Bytes(&x.payload)
+	x.place = command.TaskState(head % (1 << rankShift))
+	x.rank = rank(head % (1 << priorityShift) >> rankShift)
+	x.priority = uint8(head % hasAttempts >> priorityShift)
+	x.queue, x.submitted = t.numbered[queue], x.submitted+r.Base
+	if r.Large.Payload != nil {
+		x.payload = r.Large.Payload
+	}
+
+	if head&hasAttempts != 0 {
+		x.attemptFields(k)
+	}
+	if head&hasLane != 0 {
+		key := borrowText(k)
+		if x.lane = x.queue.lanes[key]; x.place == command.StateDead { // it has only the key
+			x.lane = &lane{key: strings.Clone(key)}
+		}
+	}
+	if head&hasExtras != 0 {
+		c.more, x.more = extras{}, &c.more
+		if c.carry = cmp.Or(borrowText(k), r.Large.Carry); c.carry != "" {
+			c.more.carried = &c.carry
+		}
+		c.more.packedFields(k)
+	}
+	if head&hasTies != 0 {
+		c.ties, c.more.ties = ties{account: x.queue.keys().Find(borrowText(k))}, &c.ties
+		c.ties.packedFields(k)
+	}
+	return x
+}
+
+// borrowText reads a string that points into a record.
+func borrowText(k *codec.Coder) string {
+	var b []byte
+	k.Bytes(&b)
+	return unsafe.String(unsafe.SliceData(b), len(b))
+}
+
+func (x *task) attemptFields(k *codec.Coder) {
+	k.Uint64((*uint64)(&x.claim))
+	k.Uint32(&x.attempt)
+	k.Uint32(&x.lost)
+	k.Uint8(&x.crashes)
+}
+
+// packedFields codes all but the carry and the ties. Unlike a snapshot, it includes what is derived.
+func (m *extras) packedFields(k *codec.Coder) {
+	k.Uint64(&m.deadline)
+	k.Uint64(&m.at)
+	k.Uint8((*uint8)(&m.flags))
+	k.Uint8((*uint8)(&m.deadlineState))
+	m.corrected.Fields(k)
+	k.Uint32(&m.counted)
+	k.Bytes(&m.checkpoint)
+	k.Bytes(&m.value)
+	k.String(&m.err)
+	k.String(&m.node)
+	k.Int64(&m.started)
+	k.Int64(&m.ended)
+	k.Uint64((*uint64)(&m.end))
+
+	if codec.Optional(k, &m.keys) {
+		k.String(m.keys)
+	}
+	if codec.Optional(k, &m.memo) {
+		m.memo.Fields(k)
+	}
+	if codec.Optional(k, &m.log) {
+		m.log.Fields(k)
+	}
+}
+
+// packedFields codes what a packable task may have, except its fair key.
+func (s *ties) packedFields(k *codec.Coder) {
+	k.Bool(&s.untilStart)
+	k.Uint64((*uint64)(&s.memberOf))
+	k.Uint64(&s.releasedBy)
+	if codec.Optional(k, &s.own) {
+		s.own.Fields(k)
+	}
+}
+
+// clone returns the task of a copy in memory of its own, or it would keep the whole pack alive.
+func (x *task) clone() *task {
+	x = new(*x)
+	x.detached = false
+	if len(x.payload) < codec.MinShared {
+		x.payload = table.Clone(x.payload)
+	}
+	if x.more == nil {
+		return x
+	}
+
+	m := new(*x.more)
+	x.more, m.checkpoint, m.value = m, bytes.Clone(m.checkpoint), bytes.Clone(m.value)
+	if carry := x.carry(); len(carry) > maxCopiedCarry {
+		m.carried = new(carry)
+	} else if carry != "" {
+		m.carried = new(strings.Clone(carry))
+	}
+	if m.ties != nil {
+		m.ties = new(*m.ties)
+	}
+	return x
+}
