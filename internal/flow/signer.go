@@ -12,13 +12,24 @@ const MaxNamed = 128
 // only when it is sent. Until then it may be overtaken or abandoned without a trace, and it carries
 // current acknowledgements however long it has waited.
 //
-// The sender calls both methods under its own lock, so they must not block or call the sender.
+// The sender calls all methods under its own lock, so they must not block or call the sender.
 type Signer interface {
 	// Sign returns the fields Seq, Floor and Done of the command. It is called at most once.
 	Sign() (seq, floor uint64, done []uint64)
 	// Answered says that the answer has arrived after the caller had given up. The sender keeps it for
 	// Retry, so the cluster may forget it.
 	Answered(res command.Result)
+	// Share returns the signer of a command that carries this one and others of its session. Their own
+	// signers then sign nothing.
+	Share() SharedSigner
+}
+
+// A SharedSigner signs a command that has no single caller, so its sender reports the end: with Answered,
+// with Unanswered, or with Answered after Unanswered.
+type SharedSigner interface {
+	Signer
+	// Unanswered says that no caller waits any more. With mayRetry, one of them can still ask for the outcome.
+	Unanswered(mayRetry bool)
 }
 
 // Sign has s fill in the fields of cmd, and returns the encoded command, which may share the memory of its body.

@@ -25,7 +25,7 @@ const (
 type outgoing struct {
 	session   *Session
 	request   *command.Acquire // if it is one, whose wait begins when it has a sequence
-	signature                  // zero until it is sent, except for a reserved sequence
+	signature                  // zero until it is sent, except for a reserved sequence; stays zero in a shared command
 }
 
 // Sign implements [flow.Signer].
@@ -48,7 +48,23 @@ func (o *outgoing) Sign() (seq, floor uint64, done []uint64) {
 
 // Answered implements [flow.Signer].
 func (o *outgoing) Answered(res command.Result) {
-	o.session.record(func(b *books) { b.answered(&o.signature, &res) })
+	if o.seq != 0 {
+		o.session.record(func(b *books) { b.answered(&o.signature, &res) })
+	}
+}
+
+// Share implements [flow.Signer].
+func (o *outgoing) Share() flow.SharedSigner { return &outgoing{session: o.session} }
+
+// Unanswered implements [flow.SharedSigner].
+func (o *outgoing) Unanswered(mayRetry bool) {
+	o.session.record(func(b *books) {
+		if mayRetry {
+			b.mayRetry(&o.signature)
+		} else {
+			b.unanswered(&o.signature)
+		}
+	})
 }
 
 // Acquire is Do for a request for a lock. Unless seq is 0, because the request was never sent, it has
@@ -106,7 +122,7 @@ func (s *Session) conclude(ctx context.Context, op command.Op, o *outgoing, res 
 		}
 
 		// The answer stays in the cluster for as long as the sequence is not settled.
-		s.record(func(b *books) { b.mayRetry(&o.signature) })
+		o.Unanswered(true)
 		outcome.OnSettled(u, func() {
 			s.record(func(b *books) {
 				if !b.isSettled(o.seq) {
@@ -127,7 +143,7 @@ func (s *Session) conclude(ctx context.Context, op command.Op, o *outgoing, res 
 	case err == nil:
 		o.Answered(res)
 	case o.seq != 0:
-		s.record(func(b *books) { b.unanswered(&o.signature) })
+		o.Unanswered(false)
 	}
 
 	// Another N is a session that the command names. Its end is not that of this one.

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -49,15 +50,13 @@ func (c *Client) settleAbandoned(l link, r *protocol.Reply, now time.Duration) {
 	if k == nil || k.link != l {
 		return
 	}
-	delete(c.abandoned, r.ID)
-	k.awaited.End(r.Verdict == protocol.Answered)
-
 	if r.Verdict != protocol.Answered {
-		if k.inFlight() {
-			c.gates.Gate(k.gate()).Drop(k.parcel, now)
-		}
+		c.dropAbandoned(k, now)
 		return
 	}
+
+	delete(c.abandoned, r.ID)
+	k.awaited.End(true)
 	c.freeRoom(k, &r.Result, false, now)
 
 	// These answers are not the command's own, so Retry asks the cluster again.
@@ -65,9 +64,18 @@ func (c *Client) settleAbandoned(l link, r *protocol.Reply, now time.Duration) {
 	if code == command.Stale || code == command.NoSession || outcome.DeniedIn(&r.Result) != nil {
 		return
 	}
-	if first := cmp.Or(k.first, k); first.signer != nil && first.late == nil {
+	if first := k.origin(); first.signer != nil && first.late == nil {
 		first.late = new(r.Result)
 		first.signer.Answered(r.Result)
+	}
+}
+
+// dropAbandoned forgets an abandoned call that the link has refused or skipped. c.mu is held.
+func (c *Client) dropAbandoned(k *call, now time.Duration) {
+	if c.abandoned[k.id] != nil {
+		delete(c.abandoned, k.id)
+		k.awaited.End(false)
+		c.dropRoom(k, now)
 	}
 }
 
@@ -78,16 +86,19 @@ func (c *Client) lateAnswer(k *call) *command.Result {
 	return k.late
 }
 
+// origin returns the call whose outcome k asks for, which is k unless it is a retry.
+func (k *call) origin() *call { return cmp.Or(k.first, k) }
+
 // unknown is the error of a call that may have reached the log.
 func (c *Client) unknown(k *call, cause error) *consensus.UnknownError {
-	first := cmp.Or(k.first, k)
+	first := k.origin()
 	return outcome.Unanswered(cause, func(ctx context.Context) (command.Result, error) { return c.retry(ctx, first) })
 }
 
 // retry returns the outcome of a call that was given up.
 func (c *Client) retry(ctx context.Context, k *call) (command.Result, error) {
 	if late := c.lateAnswer(k); late != nil {
-		return *late, nil
+		return *late, denial(outcome.DeniedIn(late))
 	}
 
 	// unsure from the start, because the first attempt may be in the log: whatever refuses this one, it
@@ -101,7 +112,10 @@ func (c *Client) retry(ctx context.Context, k *call) (command.Result, error) {
 
 	// The first answer may have arrived meanwhile, and then the cluster may have forgotten it.
 	if late := c.lateAnswer(k); late != nil {
-		return *late, nil
+		return *late, denial(outcome.DeniedIn(late))
+	}
+	if errors.Is(err, errNotApplied) { // the next attempt has another sequence
+		return c.retry(ctx, k)
 	}
 	if err == nil && r.Code == command.Stale {
 		err = c.unknown(again, fmt.Errorf("%w: its answer was given up", consensus.ErrOutcomeLost))

@@ -8,6 +8,7 @@
 //
 //	a command   client.go; link.go over a stream, local.go in process, relay.go through a voter
 //	waiting     gate.go; abandon.go for a caller that leaves
+//	a put       join.go and shared.go, if it shares a command with others
 //	a read      client.go, stale.go, copy.go
 //	a watch     watch.go, feed.go
 //	an event    route.go

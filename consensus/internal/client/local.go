@@ -75,7 +75,7 @@ func (l *local) propose(calls []*call, express bool) {
 	var back []*call // for another try
 	for _, k := range calls {
 		// Set before the voter has it: from then on it may be in the log.
-		k.stage.Store(left)
+		k.leave() // none was withdrawn, because Client.mu has been held since the client chose them
 		if k.query {
 			if !l.read(k) {
 				back = append(back, k)
@@ -92,8 +92,7 @@ func (l *local) propose(calls []*call, express bool) {
 		}
 	}
 	for _, k := range back {
-		k.link = nil
-		k.stage.Store(handed)
+		l.client.takeBack(k)
 	}
 	if len(back) > 0 {
 		l.refused.Notify()
