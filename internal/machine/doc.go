@@ -45,6 +45,7 @@
 //	queuesettings defaults and overrides of queues
 //	taskstore     tasks by ID, with their lists and alarms; packs those that wait
 //	tasklog       the errors, progress and lost workers of a task
+//	uniquekeys    the unique keys of tasks, and their windows
 //	keptkeys      the keys that a finished task keeps
 //	payloadtext   the search in payloads
 //	limittable    rate limiters

@@ -141,10 +141,15 @@ var backlogKinds = []backlogKind{
 	{name: "mixed", queues: 7, change: func(s *command.TaskSpec, i int) {
 		s.Priority, s.Carry, s.Own.Attempts = uint8(i%3), fmt.Sprintf("traceparent=00-%032x-%016x-01", i, i), 3
 	}},
+	{name: "unique", change: func(s *command.TaskSpec, i int) { s.Unique = scattered(i) }},
+	{name: "window", change: func(s *command.TaskSpec, i int) { s.Unique, s.Window = scattered(i), jitter(i) }},
 	{name: "fair", change: func(s *command.TaskSpec, i int) { s.FairKey = fmt.Sprint("tenant-", i%1000) }},
 	{name: "ordered", change: func(s *command.TaskSpec, i int) { s.OrderKey = fmt.Sprint("account-", i%200) }},
 	{name: "delayed", change: func(s *command.TaskSpec, i int) { s.Delay = jitter(i) }},
 	{name: "dead", dead: true, change: func(*command.TaskSpec, int) {}},
+	{name: "dead-keyed", dead: true, change: func(s *command.TaskSpec, i int) {
+		s.Unique, s.FairKey = scattered(i), fmt.Sprint("tenant-", i%1000)
+	}},
 }
 
 // backlogLoad fills the queues of one machine with tasks of a kind, and works them off.

@@ -34,7 +34,7 @@ func (t *Table) reject(a *table.Step, x *task, cause failure) {
 	if !t.fourth() {
 		t.endRejected(a)
 	} else if u := x.extra().unique; u != nil {
-		t.free(u)
+		t.free(x.queue, u.Name)
 	}
 }
 
@@ -64,7 +64,7 @@ func (t *Table) freedKeys(a *table.Step, q *queue, tasks []command.TaskSpec) map
 		}
 		taken, changed := held[s.Unique]
 		if !changed {
-			taken = q != nil && q.uniques[s.Unique] != nil
+			taken = q != nil && q.uniques.Has(s.Unique)
 		}
 		freed[i] = changed && !taken
 		if s.Replace || !taken {

@@ -4,6 +4,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
 
 // corrections applies table.Corrections to tasks.
@@ -27,7 +28,7 @@ func (all corrections) times(x *task) (at, deadline uint64) {
 }
 
 // until returns when the window of a unique key ends, or 0 if it has none.
-func (all corrections) until(u *unique) uint64 { return all.Delay(u.until, u.id, u.corrected) }
+func (all corrections) until(u *uniquekeys.Key) uint64 { return all.Delay(u.Until, u.ID, u.Corrected) }
 
 // correctTask stores the corrected times of an unfinished task. It reports false if none were owed.
 func (t *Table) correctTask(x *task) bool {
@@ -42,14 +43,11 @@ func (t *Table) correctTask(x *task) bool {
 }
 
 // correctWindow is correctTask for a unique key that has a window.
-func (t *Table) correctWindow(u *unique) bool {
-	if len(t.corrections.Owed(u.id, u.corrected)) == 0 {
+func (t *Table) correctWindow(keys *uniquekeys.Keys, u uniquekeys.Key) bool {
+	if len(t.corrections.Owed(u.ID, u.Corrected)) == 0 {
 		return false
 	}
-	u.queue.savedUniques.BeforeWrite(u.key)
-	t.closeWindow(u)
-	u.until, u.corrected = t.corrections.until(u), t.corrections.Count()
-	t.openWindow(u)
+	keys.MoveWindow(u, t.corrections.until(&u), t.corrections.Count())
 	return true
 }
 

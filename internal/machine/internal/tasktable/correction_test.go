@@ -29,8 +29,8 @@ func TestOneStepStoresTheClockCorrectionsOfAtMostItsBudget(t *testing.T) {
 				alarms++
 			}
 		}
-		for _, u := range r.queues["q"].uniques {
-			if u.until == hour {
+		for u := range r.queues["q"].uniques.All() {
+			if u.Until == hour {
 				windows++
 			}
 		}

@@ -26,7 +26,7 @@ func (t *Table) started(a *table.Step, x *task) {
 	more := x.extra()
 	more.started = a.Wall
 	if more.unique != nil && more.ties != nil && more.ties.untilStart {
-		t.free(more.unique)
+		t.free(x.queue, more.unique.Name)
 	}
 }
 

@@ -3,6 +3,7 @@ package tasktable
 import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/keptkeys"
+	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
 
 // keepKeys copies the keys of a task that is ending, from version 7 on.
@@ -18,7 +19,7 @@ func (t *Table) keepKeys(x *task, how command.TaskState) {
 	x.more.keys = keptkeys.Join(order, x.uniqueKey())
 
 	u := x.uniqueRecord()
-	x.more.flags.set(flagHadWindow, u != nil && u.until != 0 && how != command.StateCancelled)
+	x.more.flags.set(flagHadWindow, u != nil && u.Until != 0 && how != command.StateCancelled)
 }
 
 // keptKeys returns what keepKeys has stored.
@@ -52,7 +53,7 @@ func (x *task) hadUniqueKey(key string, states uint64) bool {
 }
 
 // uniqueRecord returns the record of the unique key that a task holds or remembers, or nil.
-func (x *task) uniqueRecord() *unique {
+func (x *task) uniqueRecord() *uniquekeys.Key {
 	switch m := x.more; {
 	case m != nil && m.unique != nil:
 		return m.unique
@@ -65,7 +66,7 @@ func (x *task) uniqueRecord() *unique {
 // uniqueKey returns the unique key that a task has or had.
 func (x *task) uniqueKey() string {
 	if u := x.uniqueRecord(); u != nil {
-		return u.key
+		return u.Name
 	}
 
 	_, unique := x.keptKeys()

@@ -106,7 +106,7 @@ func (t *Table) deleteKeyTasks(a *table.Step, c *fairkeys.Account, most int, ans
 			t.conclude(a, x, command.StateCancelled, textKeyDeleted, nil)
 		}
 		if u := x.more.unique; u != nil { // its window outlasts the task
-			t.free(u)
+			t.free(x.queue, u.Name)
 		}
 		t.forget(x)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
 
 // observed is what a queue counts for [Table.Occupancy] alone. It is not stored, and no rule reads it.
@@ -13,8 +14,7 @@ type observed struct {
 	saves             uint64 // see QueueOccupancy
 	snoozes, refusals uint32 // likewise; they may wrap around
 
-	outliving int64           // of queue.indexBytes, the unique keys whose tasks have finished
-	asides    [holders]uint64 // the queue's part of Table.asides
+	asides [holders]uint64 // the queue's part of Table.asides
 }
 
 // The classes of tasks whose memory is reported apart.
@@ -42,22 +42,6 @@ func (x *task) moveAside(from command.TaskState) {
 		x.queue.observed.asides[holderOf(x.place)] += uint64(x.more.counted)
 	}
 }
-
-// markOutliving adds the key to observed.outliving or removes it. It is idempotent.
-func (u *unique) markOutliving(outlives bool) {
-	if u.outlives == outlives {
-		return
-	}
-
-	u.outlives = outlives
-	if outlives {
-		u.queue.observed.outliving += u.memory()
-	} else {
-		u.queue.observed.outliving -= u.memory()
-	}
-}
-
-func (u *unique) memory() int64 { return uniqueMemory + int64(len(u.key)) }
 
 // hasFinished reports whether a task has finished, in which case it may also be forgotten.
 func (t *Table) hasFinished(id command.TaskID) bool {
@@ -90,9 +74,10 @@ func isRefusalDelay(d time.Duration) bool {
 func (t *Table) CheckObserved() error {
 	for name, q := range t.queues {
 		want := observed{saves: q.observed.saves, snoozes: q.observed.snoozes, refusals: q.observed.refusals}
-		for _, u := range q.uniques {
-			if t.hasFinished(u.id) {
-				want.outliving += u.memory()
+		var outliving int64
+		for u := range q.uniques.All() {
+			if t.hasFinished(u.ID) {
+				outliving += uniquekeys.Memory(u.Name)
 			}
 		}
 		for x := range q.submits() {
@@ -101,6 +86,9 @@ func (t *Table) CheckObserved() error {
 			}
 		}
 
+		if counted := q.uniques.Outliving(); counted != outliving {
+			return fmt.Errorf("tasks: queue %q counts %d bytes of outliving keys as %d", name, outliving, counted)
+		}
 		if q.observed != want {
 			return fmt.Errorf("tasks: queue %q counts %+v as %+v", name, want, q.observed)
 		}

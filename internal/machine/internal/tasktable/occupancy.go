@@ -2,10 +2,12 @@ package tasktable
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
 
 // QueueOccupancy is the estimated memory of a queue, and the signs that its tasks are being worked on.
@@ -54,7 +56,7 @@ func (q *queue) occupancy(clock uint64) QueueOccupancy {
 	}
 	o.Unfinished = q.unstarted() + o.Running
 
-	beside := uint64(q.indexBytes-q.observed.outliving) + q.observed.asides[unfinishedHolder]
+	beside := uint64(q.indexBytes-q.uniques.Outliving()) + q.observed.asides[unfinishedHolder]
 	o.Bytes = int64(table.Allocated(q.pending+o.Unfinished*taskRoom+beside) + o.Unfinished*taskMemory)
 
 	letters, expired := q.shares[letterPool].weight(), q.shares[expiredPool].weight()
@@ -77,35 +79,29 @@ func (q *queue) occupancy(clock uint64) QueueOccupancy {
 	return o
 }
 
-const (
-	windowSamples = 4096       // about how many unique keys WindowOccupancy visits, beside one for each queue
-	sampleStep    = 2654435761 // a prime above any number of keys, which scatters the samples over a heap
-)
+// windowSamples is about how many unique keys WindowOccupancy visits, beside one for each queue.
+const windowSamples = 4096
 
 // WindowOccupancy returns, by queue, the memory of the unique keys that finished tasks hold until their windows
 // end. It also calls each for a sample of them, with the time that is left and the memory that the key stands for.
 func (t *Table) WindowOccupancy(now uint64, each func(bytes int64, left time.Duration)) map[string]int64 {
 	all := map[string]int64{}
-	var sample []*unique
+	var sample []uniquekeys.Key
 	for name, q := range t.queues {
-		if q.observed.outliving == 0 {
+		if q.uniques.Outliving() == 0 {
 			continue
 		}
-		all[name] = int64(table.Allocated(uint64(q.observed.outliving)))
+		all[name] = int64(table.Allocated(uint64(q.uniques.Outliving())))
 
 		var sampled int64
-		sample = sample[:0]
-		n := uint64(len(q.windows.keys))
-		for i := range min(n, n*windowSamples/t.uniques+1) {
-			if u := q.windows.keys[(i+1)*sampleStep%n]; u.outlives {
-				sample = append(sample, u)
-				sampled += u.memory()
-			}
+		sample = slices.AppendSeq(sample[:0], q.uniques.SampleOutliving(windowSamples))
+		for _, u := range sample {
+			sampled += uniquekeys.Memory(u.Name)
 		}
 
 		for _, u := range sample {
-			until := t.corrections.until(u)
-			each(all[name]*u.memory()/sampled, time.Duration(min(until-min(until, now), math.MaxInt64)))
+			until := t.corrections.until(&u)
+			each(all[name]*uniquekeys.Memory(u.Name)/sampled, time.Duration(min(until-min(until, now), math.MaxInt64)))
 		}
 	}
 	return all

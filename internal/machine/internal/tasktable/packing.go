@@ -43,7 +43,7 @@ func (x *task) packable() bool {
 		return false
 	case m == nil:
 		return true
-	case m.unique != nil, len(m.checkpoint)+len(m.value)+len(m.err)+int(m.log.Size()) > maxPackedTexts:
+	case len(m.checkpoint)+len(m.value)+len(m.err)+int(m.log.Size()) > maxPackedTexts:
 		return false
 	}
 
@@ -201,6 +201,10 @@ func (m *extras) packedFields(k *codec.Coder) {
 	k.Int64(&m.ended)
 	k.Uint64((*uint64)(&m.end))
 
+	if codec.Optional(k, &m.unique) {
+		k.String(&m.unique.Name)
+		k.Uint64(&m.unique.Until)
+	}
 	if codec.Optional(k, &m.keys) {
 		k.String(m.keys)
 	}

@@ -10,7 +10,7 @@ func (x *task) formerKey() string {
 	if x.more == nil || x.more.memo == nil || x.more.memo.unique == nil || x.more.memo.superseded {
 		return ""
 	}
-	return x.more.memo.unique.key
+	return x.more.memo.unique.Name
 }
 
 // addFormerHolder indexes a task that has just got a memo of its key.
@@ -19,24 +19,17 @@ func (x *task) addFormerHolder() {
 	if key == "" {
 		return
 	}
-	if q.formerHolders == nil {
-		q.formerHolders = map[string]taskstore.List{}
-	}
-	holders := q.formerHolders[key]
+	holders := q.uniques.FormerHolders(key)
 	x.store().Push(&holders, taskstore.AmongHolders, &x.Node)
-	q.formerHolders[key] = holders
+	q.uniques.SetFormerHolders(key, holders)
 }
 
 // dropMemo removes the memo of a task, if it has one.
 func (x *task) dropMemo() {
 	if q, key := x.queue, x.formerKey(); key != "" {
-		holders := q.formerHolders[key]
+		holders := q.uniques.FormerHolders(key)
 		x.store().Unlink(&holders, taskstore.AmongHolders, &x.Node)
-		if holders.First == 0 {
-			delete(q.formerHolders, key)
-		} else {
-			q.formerHolders[key] = holders
-		}
+		q.uniques.SetFormerHolders(key, holders)
 	}
 	x.more.memo = nil
 }
@@ -46,13 +39,13 @@ func (t *Table) supersede(q *queue, key string) {
 	if !t.fourth() {
 		return
 	}
-	for holders := q.formerHolders[key]; holders.First != 0; {
+	for holders := q.uniques.FormerHolders(key); holders.First != 0; {
 		x := t.unpacked(holders.First)
 		x.changing()
 		x.store().Unlink(&holders, taskstore.AmongHolders, &x.Node)
 		x.more.memo.superseded = true
 	}
-	delete(q.formerHolders, key)
+	q.uniques.SetFormerHolders(key, taskstore.List{})
 }
 
 // outdated reports whether a debounced submit has superseded a task.

@@ -1,62 +1,67 @@
 package tasktable
 
 import (
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
 
-// windows is the unique keys of one queue that are taken until a time. Each queue has a heap of its
-// own, so that deleting a queue drops all of them in one step.
-type windows struct {
-	keys  table.Heap[*unique]
-	place int // in Table.windows, unless it is empty
+// take files a unique key for a task. Only one with a window needs an alarm: the others go with the
+// end of their task.
+func (x *task) take(u *uniquekeys.Key) {
+	x.extra().unique = u
+	x.queue.uniques.Take(u)
+	x.queue.index(uniquekeys.Memory(u.Name))
 }
 
-func (w *windows) Less(o *windows) bool { return w.keys[0].Less(o.keys[0]) }
-
-func (w *windows) SetIndex(i int) { w.place = i }
-
-func (t *Table) openWindow(u *unique) {
-	w := &u.queue.windows
-	w.keys.Push(u)
-	if len(w.keys) == 1 {
-		t.windows.Push(w)
-	} else {
-		t.windows.Fix(w.place)
+// free gives a unique key back.
+func (t *Table) free(q *queue, key string) {
+	u := q.uniques.Free(key)
+	q.index(-uniquekeys.Memory(key))
+	if x := t.task(u.ID); x != nil && x.more != nil {
+		x.changing()
+		x.more.unique = nil
+		t.rememberKey(x, &u)
 	}
 }
 
-func (t *Table) closeWindow(u *unique) {
-	w := &u.queue.windows
-	w.keys.Remove(int(u.place))
-	if len(w.keys) == 0 {
-		t.windows.Remove(w.place)
-	} else {
-		t.windows.Fix(w.place)
+// readUniques reads the unique keys of a queue.
+func (q *queue) readUniques(k *codec.Coder) {
+	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
+		var u uniquekeys.Key
+		if u.Fields(k); !q.uniques.Take(&u) {
+			k.Fail("unique key twice")
+		}
+		q.index(uniquekeys.Memory(u.Name))
 	}
 }
 
-// firstWindow returns the unique key whose window ends first, or nil.
-func (t *Table) firstWindow() *unique {
-	if len(t.windows) == 0 {
-		return nil
+// tieUniques gives the tasks that were read their unique keys.
+func (t *Table) tieUniques(k *codec.Coder, q *queue) {
+	var outliving []string
+	for u := range q.uniques.All() {
+		if x := t.task(u.ID); x != nil && x.queue == q && x.extra().unique == nil {
+			x.more.unique = &uniquekeys.Key{Name: strings.Clone(u.Name), Until: u.Until}
+		} else if x != nil {
+			k.Fail("unique key of another task")
+		}
+		if t.hasFinished(u.ID) {
+			outliving = append(outliving, u.Name)
+		}
 	}
-	return t.windows[0].keys[0]
-}
 
-// dropUniques frees the unique keys of a queue that has no tasks and is being deleted.
-func (t *Table) dropUniques(q *queue) {
-	if len(q.windows.keys) > 0 {
-		t.windows.Remove(q.windows.place)
+	for _, name := range outliving {
+		q.uniques.MarkOutliving(name)
 	}
-	t.uniques -= uint64(len(q.uniques))
-	q.index(-q.indexBytes)
 }
 
 // FreeExpiredKeys frees those unique keys of a submit whose windows have ended and are in the backlog.
 // Otherwise a new task would be dropped as a duplicate.
 func (t *Table) FreeExpiredKeys(a *table.Step, queue string, tasks []command.TaskSpec) {
-	if u := t.firstWindow(); u == nil || u.until > a.Now() || t.queues[queue] == nil {
+	if keys, until := t.uniques.NextEnd(); keys == nil || until > a.Now() || t.queues[queue] == nil {
 		return
 	}
 	for i := range tasks {
@@ -65,7 +70,7 @@ func (t *Table) FreeExpiredKeys(a *table.Step, queue string, tasks []command.Tas
 }
 
 func (t *Table) freeIfLapsed(a *table.Step, q *queue, key string) {
-	if u := q.uniques[key]; u != nil && u.until != 0 && t.corrections.until(u) <= a.Now() && t.second() {
-		t.free(u)
+	if u, _ := q.uniques.Get(key); u.Until != 0 && t.corrections.until(&u) <= a.Now() && t.second() {
+		t.free(q, key)
 	}
 }

@@ -48,10 +48,11 @@ func (x *task) growth(payload []byte, carry string) uint64 {
 
 // replaced peeks at the task that a debounced submit changes. It returns nil if that makes a new one. q may be nil.
 func (t *Table) replaced(q *queue, s *command.TaskSpec) *task {
-	if !s.Replace || q == nil || q.uniques[s.Unique] == nil {
+	if !s.Replace || q == nil {
 		return nil
 	}
-	if x := t.peekID(q.uniques[s.Unique].id); x != nil && x.place < command.StateRunning {
+	u, _ := q.uniques.Get(s.Unique)
+	if x := t.peekID(u.ID); x != nil && x.place < command.StateRunning {
 		return x
 	}
 	return nil
@@ -77,8 +78,8 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 	}
 
 	if x == nil {
-		if u := q.uniques[s.Unique]; u != nil {
-			t.free(u)
+		if q.uniques.Has(s.Unique) {
+			t.free(q, s.Unique)
 		}
 		t.supersede(q, s.Unique)
 		return t.add(a, q, s)
@@ -106,8 +107,8 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 // an unfinished task lose a key that lasts until its end.
 func (t *Table) superseded(x *task) bool {
 	m, s := x.more.memo, x.more.ties
-	return t.third() && m != nil && m.unique != nil && m.unique.until == 0 &&
-		(s == nil || !s.untilStart) && (m.superseded || x.queue.uniques[m.unique.key] != nil)
+	return t.third() && m != nil && m.unique != nil && m.unique.Until == 0 &&
+		(s == nil || !s.untilStart) && (m.superseded || x.queue.uniques.Has(m.unique.Name))
 }
 
 // revision is the new state of a task that has no worker.
