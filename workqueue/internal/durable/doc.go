@@ -11,6 +11,9 @@
 // queue keeps its own outbox and limits, and gets its own result. Whatever needs more than one commit, such as a
 // retry, is sent alone.
 //
+// While calls of Reserve wait or run, their queue instead pipelines its outcomes and its requests for tasks, and
+// sends both in one command where it can (see exchange.go).
+//
 // # Submits under overload
 //
 // A queue's outbox is a flow.Gate: while callers give up in flight, it sends the newest submissions first,

@@ -21,7 +21,8 @@ func (d *Queue) declaresSettings() bool {
 func (h *hand) unused() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.claims) == 0 && len(h.loans) == 0 && h.hunger == 0 && !h.asking && !h.sending && !h.checking
+	quiet := !h.asking && !h.sending && !h.checking && h.exchanges.inFlight == 0
+	return quiet && len(h.claims) == 0 && len(h.loans) == 0 && h.hunger == 0
 }
 
 // RecheckClaims hands back any claim whose assignment was lost, which nothing would do after Unload.
