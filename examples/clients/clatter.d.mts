@@ -102,6 +102,8 @@ export declare class Lease {
 export declare class Task extends Lease {
     taskId: string;
     attempt: number;
+    /** Whether the task is dead if this attempt fails. An agent of the previous release does not send that. */
+    lastAttempt: boolean | undefined;
     payloadJson: string;
     /** When it was submitted. An agent of the previous release does not send that. */
     submitted: Date | undefined;
@@ -175,6 +177,7 @@ declare class Session {
     /** @param {Transport} transport @param {string} agent @param {Message} opened @param {Client} client */
     constructor(transport: Transport, agent: string, opened: Message, client: Client);
     get ended(): boolean;
+    get takesTasks(): boolean;
     /**
      * Gives the calls of run the headroom of a reservation, until it has settled.
      * @param {string} id @param {() => Promise<Message>} run
@@ -186,6 +189,11 @@ declare class Session {
     acquire(method: string, request: Message): Promise<Lease | undefined>;
     /** @param {Message} request */
     reserve(request: Message): Promise<Task | undefined>;
+    /**
+     * Ends an attempt. Unless the worker is stopping or the agent refuses, it waits for the next task in the same call.
+     * @param {Task} task @param {Message} end @param {Message} request
+     */
+    finishAndReserve(task: Task, end: Message, request: Message): Promise<Task | undefined>;
     /** @param {Task} task @param {Message} end */
     finish(task: Task, end: Message): Promise<void>;
     /** Whether a handler has outlived an attempt that was cancelled or has timed out. @param {Task} task */

@@ -24,8 +24,8 @@ const (
 // of a list decode to more than a hundred. The decoder refuses what is malformed.
 func countElements(rt *route, message []byte, isJSON bool) (n int, err error) {
 	limit, advice := maxElements, "send shorter lists"
-	if field := inlineFields[rt.name]; field != "" {
-		limit, advice = maxValueElements, "send the JSON as text, in "+field+"_json"
+	if path := inlineFields[rt.name]; path != nil {
+		limit, advice = maxValueElements, "send the JSON as text, in "+path[len(path)-1]+"_json"
 	}
 	if isJSON {
 		n, _ = rawjson.Measure(message)

@@ -26,15 +26,20 @@ type exchange struct {
 	WaitMs                            int
 	Reservation, ResultError          string
 	Overloaded                        bool
+	Finish                            *struct{}
 }
 
-// scriptedAgents returns the URLs of two agents that share a script.
+// scriptedAgents returns the URLs of two agents that share a script. They take a finish only in FinishTask.
 func scriptedAgents(t *testing.T, script func(exchange)) (urls []string) {
 	for range 2 {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			x := exchange{w: w, r: r, method: path.Base(r.URL.Path)}
 			if body, err := io.ReadAll(r.Body); err == nil && json.Unmarshal(body, &x) == nil { // or the client was killed
 				assert.Equal(t, "Bearer "+token, r.Header.Get("Authorization"))
+				if x.Finish != nil {
+					http.Error(w, unknownFinish, http.StatusBadRequest)
+					return
+				}
 				script(x)
 			}
 		}))
