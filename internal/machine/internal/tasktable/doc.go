@@ -8,6 +8,8 @@
 // here too: every change of behavior depends on the cluster version, and a record's write barrier is
 // called before the record changes. The scripts that test these rules are in that package.
 //
+// A task that waits may be packed, so the table refers to tasks by [taskstore.Ref]; see access.go.
+//
 // The tasks of a lost worker run again at once. Each loss in a row is charged to a task, except a first
 // one that it shared with others. After two charged losses it is a suspect, and a session starts one
 // suspect at a time, so that the next loss identifies the task (probation.go). From the third on, a loss
