@@ -24,7 +24,12 @@ func NewCmd(op Op, body Message) Cmd {
 		size += perElement + len(txn.Checks[i].Key)
 	}
 
-	buffer := Append(make([]byte, headRoom, size), txn)
+	buffer := make([]byte, headRoom, size)
+	if txn.isPlainPut() {
+		buffer = appendPlainPut(buffer, &txn.Ops[0])
+	} else {
+		buffer = Append(buffer, txn)
+	}
 	joinable := op == OpTxn && len(txn.Ops) == 1 && !txn.Ops[0].WantOld && len(buffer) <= maxJoinable
 	return Cmd{Op: op, Body: buffer[headRoom:], buffer: buffer, joinable: joinable}
 }

@@ -37,6 +37,14 @@ func TestABatchOfTransactionsNeedsItsVersion(t *testing.T) {
 }
 
 func TestEachPartDoesWhatItsTransactionWouldDoAlone(t *testing.T) {
+	compareWithSingles(t, command.Bounds{}, command.OK)
+	compareWithSingles(t, command.Bounds{Memory: 1 << 20}, command.Full)
+	compareWithSingles(t, command.Bounds{KeyBytes: 600 << 10}, command.Full)
+}
+
+// compareWithSingles applies the same writes as a batch and one by one. tooMuch is the code of the second large value.
+func compareWithSingles(t *testing.T, bounds command.Bounds, tooMuch command.Code) {
+	t.Helper()
 	named := writePart(command.KeyOp{Kind: command.KeyAppend, Key: "log/"})
 	named.Once = command.OnceKey{Key: "once", Digest: []byte("d")}
 	other := putPart("other", 1)
@@ -51,7 +59,7 @@ func TestEachPartDoesWhatItsTransactionWouldDoAlone(t *testing.T) {
 		{putPart("", 1), command.Invalid},
 		{command.Part{Body: []byte{200}}, command.Invalid},
 		{putPart("large", 400<<10), command.OK},
-		{putPart("too much", 400<<10), command.Full},
+		{putPart("too much", 400<<10), tooMuch},
 		{writePart(command.KeyOp{Kind: command.KeyPut, Key: "b", Session: 99}), command.NoSession},
 		{writePart(command.KeyOp{Kind: command.KeyUpdate, Key: "b", TTL: second}), command.OK},
 		{writePart(command.KeyOp{Kind: command.KeyTouch, Key: "b", TTL: 2 * second}), command.OK},
@@ -61,14 +69,15 @@ func TestEachPartDoesWhatItsTransactionWouldDoAlone(t *testing.T) {
 		{named, command.OK},
 		{named, command.OK},
 		{other, command.KeyTaken},
+		{putPart("b", 300), command.OK},
 	}
 	joined, alone := newTimedRig(t, version.JoinedPuts), newTimedRig(t, version.JoinedPuts)
 	var parts []command.Part
 	for _, step := range steps {
 		parts = append(parts, step.part)
 	}
-	joined.do(command.OpBounds, &command.Bounds{Memory: 1 << 20})
-	alone.do(command.OpBounds, &command.Bounds{Memory: 1 << 20})
+	joined.do(command.OpBounds, &bounds)
+	alone.do(command.OpBounds, &bounds)
 	results := joined.txnBatch(parts...)
 
 	var events []command.Event
