@@ -120,6 +120,10 @@ func askAboutTasks(m *Machine, queues []string) (all []command.Result) {
 			all = append(all, m.Query(&command.Query{Kind: kind, Name: name, Filter: filter}))
 		}
 	}
+	for _, states := range []uint64{1 << command.StateReady, 1 << command.StateScheduled, 1 << command.StateDead, command.ExpiredTasks} {
+		filter.States = states
+		all = append(all, m.Query(&command.Query{Kind: command.QueryTasks, Name: queues[0], Filter: filter}))
+	}
 	return append(all, m.Query(&command.Query{Kind: command.QueryQueues}))
 }
 

@@ -52,10 +52,20 @@ func (t *Table) peekInto(r taskstore.Ref, room **taskCopy) *task {
 
 // walk peeks at the tasks from r on, until step returns 0. A copy is valid until the next one.
 func (t *Table) walk(r taskstore.Ref, step func(*task) taskstore.Ref) iter.Seq[*task] {
-	return func(yield func(*task) bool) {
-		var room *taskCopy
-		for x := t.peekInto(r, &room); x != nil && yield(x); x = t.peekInto(step(x), &room) {
-		}
+	return func(yield func(*task) bool) { t.walkInto(nil, r, step, yield) }
+}
+
+// skim is a faster walk for a search among the tasks in some states, as in TaskFilter.States. A copy has no log, and
+// in any other state only its ID, queue and place.
+func (t *Table) skim(r taskstore.Ref, step func(*task) taskstore.Ref, states uint64, yield func(*task) bool) {
+	if states&command.ExpiredTasks != 0 {
+		states |= 1 << command.StateDead
+	}
+	t.walkInto(&taskCopy{skims: true, states: states}, r, step, yield)
+}
+
+func (t *Table) walkInto(room *taskCopy, r taskstore.Ref, step func(*task) taskstore.Ref, yield func(*task) bool) {
+	for x := t.peekInto(r, &room); x != nil && yield(x); x = t.peekInto(step(x), &room) {
 	}
 }
 

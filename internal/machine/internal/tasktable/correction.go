@@ -43,7 +43,12 @@ func (t *Table) correctTask(x *task) bool {
 }
 
 // correctWindow is correctTask for a unique key that has a window.
-func (t *Table) correctWindow(keys *uniquekeys.Keys, u uniquekeys.Key) bool {
+func (t *Table) correctWindow(keys *uniquekeys.Keys, key string, id command.TaskID) bool {
+	if len(t.corrections.Owed(id, 0)) == 0 { // the usual case, which needs no look-up
+		return false
+	}
+
+	u, _ := keys.Get(key)
 	if len(t.corrections.Owed(u.ID, u.Corrected)) == 0 {
 		return false
 	}

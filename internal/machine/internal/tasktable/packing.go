@@ -10,7 +10,9 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/tasklog"
 	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
+	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
 
 const (
@@ -53,12 +55,15 @@ func (x *task) packable() bool {
 
 // taskCopy is a packed task that was decoded. Its bytes and strings may point into the pack.
 type taskCopy struct {
-	task  task
-	more  extras
-	ties  ties
-	carry string
+	task   task
+	more   extras
+	ties   ties
+	unique uniquekeys.Key
+	carry  string
 
 	reader codec.Coder
+	skims  bool   // see Table.skim
+	states uint64 // likewise
 }
 
 // The first number of a record has the place, rank and priority of its task, and says which parts follow.
@@ -72,7 +77,30 @@ const (
 	hasLane
 	hasExtras
 	hasTies
+	hasUnique
+	hasHistory
+	hasLog
 )
+
+func (x *task) head() uint64 {
+	head := uint64(x.place) | uint64(x.rank)<<rankShift | uint64(x.priority)<<priorityShift
+	add := func(part uint64, has bool) {
+		if has {
+			head |= part
+		}
+	}
+
+	add(hasAttempts, x.claim != 0 || x.attempt != 0 || x.lost != 0 || x.crashes != 0)
+	add(hasLane, x.lane != nil)
+	if m := x.more; m != nil {
+		add(hasExtras, true)
+		add(hasTies, m.ties != nil)
+		add(hasUnique, m.unique != nil)
+		add(hasHistory, m.hasHistory())
+		add(hasLog, m.log != nil)
+	}
+	return head
+}
 
 // encodeTask is a [taskstore.Encoder]. decode must change with it.
 func encodeTask(n *taskstore.Node, r *taskstore.Record) bool {
@@ -81,20 +109,7 @@ func encodeTask(n *taskstore.Node, r *taskstore.Record) bool {
 		return false
 	}
 
-	head := uint64(x.place) | uint64(x.rank)<<rankShift | uint64(x.priority)<<priorityShift
-	if x.claim != 0 || x.attempt|x.lost != 0 || x.crashes != 0 {
-		head |= hasAttempts
-	}
-	if x.lane != nil {
-		head |= hasLane
-	}
-	if x.more != nil {
-		head |= hasExtras
-	}
-	if x.more != nil && x.more.ties != nil {
-		head |= hasTies
-	}
-
+	head := x.head()
 	payload, carry, since := x.payload, x.carry(), x.submitted-r.Base
 	if len(payload) >= codec.MinShared {
 		payload, r.Large.Payload = nil, payload
@@ -117,11 +132,14 @@ func encodeTask(n *taskstore.Node, r *taskstore.Record) bool {
 	}
 	if head&hasExtras != 0 {
 		k.String(&carry)
-		x.more.packedFields(k)
+		x.more.packedFields(k, head)
 	}
 	if head&hasTies != 0 {
 		k.String(new(x.fairKey()))
 		x.more.ties.packedFields(k)
+	}
+	if head&hasLog != 0 {
+		x.more.log.Fields(k)
 	}
 	r.Bytes = k.Written()
 	return true
@@ -138,12 +156,17 @@ func (t *Table) decode(ref taskstore.Ref, c *taskCopy) *task {
 	*k = codec.Reader(r.Bytes, 0)
 	k.Uint64(&head)
 	k.Uint64(&queue)
-	k.Int64(&x.submitted)
-	k.Bytes(&x.payload)
 	x.place = command.TaskState(head % (1 << rankShift))
 	x.rank = rank(head % (1 << priorityShift) >> rankShift)
 	x.priority = uint8(head % hasAttempts >> priorityShift)
-	x.queue, x.submitted = t.numbered[queue], x.submitted+r.Base
+	x.queue = t.numbered[queue]
+	if c.skims && c.states&(1<<x.place) == 0 {
+		return x
+	}
+
+	k.Int64(&x.submitted)
+	k.Bytes(&x.payload)
+	x.submitted += r.Base
 	if r.Large.Payload != nil {
 		x.payload = r.Large.Payload
 	}
@@ -158,17 +181,30 @@ func (t *Table) decode(ref taskstore.Ref, c *taskCopy) *task {
 		}
 	}
 	if head&hasExtras != 0 {
-		c.more, x.more = extras{}, &c.more
-		if c.carry = cmp.Or(borrowText(k), r.Large.Carry); c.carry != "" {
-			c.more.carried = &c.carry
-		}
-		c.more.packedFields(k)
-	}
-	if head&hasTies != 0 {
-		c.ties, c.more.ties = ties{account: x.queue.keys().Find(borrowText(k))}, &c.ties
-		c.ties.packedFields(k)
+		c.decodeExtras(head, r.Large.Carry)
 	}
 	return x
+}
+
+func (c *taskCopy) decodeExtras(head uint64, largeCarry string) {
+	k, m := &c.reader, &c.more
+	*m, c.task.more = extras{}, m
+	if c.carry = cmp.Or(borrowText(k), largeCarry); c.carry != "" {
+		m.carried = &c.carry
+	}
+	if head&hasUnique != 0 {
+		m.unique = &c.unique
+	}
+	m.packedFields(k, head)
+
+	if head&hasTies != 0 {
+		c.ties, m.ties = ties{account: c.task.queue.keys().Find(borrowText(k))}, &c.ties
+		c.ties.packedFields(k)
+	}
+	if head&hasLog != 0 && !c.skims {
+		m.log = new(tasklog.Log)
+		m.log.Fields(k)
+	}
 }
 
 // borrowText reads a string that points into a record.
@@ -178,6 +214,15 @@ func borrowText(k *codec.Coder) string {
 	return unsafe.String(unsafe.SliceData(b), len(b))
 }
 
+// textField is k.String that borrows what it reads.
+func textField(k *codec.Coder, s *string) {
+	if k.Reading {
+		*s = borrowText(k)
+	} else {
+		k.String(s)
+	}
+}
+
 func (x *task) attemptFields(k *codec.Coder) {
 	k.Uint64((*uint64)(&x.claim))
 	k.Uint32(&x.attempt)
@@ -185,35 +230,41 @@ func (x *task) attemptFields(k *codec.Coder) {
 	k.Uint8(&x.crashes)
 }
 
-// packedFields codes all but the carry and the ties. Unlike a snapshot, it includes what is derived.
-func (m *extras) packedFields(k *codec.Coder) {
+// packedFields codes all but the carry, the ties and the log. Unlike a snapshot, it includes what is derived.
+func (m *extras) packedFields(k *codec.Coder, head uint64) {
 	k.Uint64(&m.deadline)
 	k.Uint64(&m.at)
 	k.Uint8((*uint8)(&m.flags))
 	k.Uint8((*uint8)(&m.deadlineState))
 	m.corrected.Fields(k)
 	k.Uint32(&m.counted)
+	if head&hasUnique != 0 {
+		textField(k, &m.unique.Name)
+		k.Uint64(&m.unique.Until)
+	}
+	if head&hasHistory == 0 {
+		return
+	}
+
 	k.Bytes(&m.checkpoint)
 	k.Bytes(&m.value)
-	k.String(&m.err)
-	k.String(&m.node)
+	textField(k, &m.err)
+	textField(k, &m.node)
 	k.Int64(&m.started)
 	k.Int64(&m.ended)
 	k.Uint64((*uint64)(&m.end))
-
-	if codec.Optional(k, &m.unique) {
-		k.String(&m.unique.Name)
-		k.Uint64(&m.unique.Until)
-	}
 	if codec.Optional(k, &m.keys) {
 		k.String(m.keys)
 	}
 	if codec.Optional(k, &m.memo) {
 		m.memo.Fields(k)
 	}
-	if codec.Optional(k, &m.log) {
-		m.log.Fields(k)
-	}
+}
+
+// hasHistory reports whether any field is set that packedFields leaves out for a new task.
+func (m *extras) hasHistory() bool {
+	return len(m.checkpoint)+len(m.value)+len(m.err)+len(m.node) > 0 || m.started != 0 || m.ended != 0 || m.end != 0 ||
+		m.keys != nil || m.memo != nil
 }
 
 // packedFields codes what a packable task may have, except its fair key.
@@ -239,6 +290,10 @@ func (x *task) clone() *task {
 
 	m := new(*x.more)
 	x.more, m.checkpoint, m.value = m, bytes.Clone(m.checkpoint), bytes.Clone(m.value)
+	m.err, m.node = strings.Clone(m.err), strings.Clone(m.node)
+	if m.unique != nil {
+		m.unique = &uniquekeys.Key{Name: strings.Clone(m.unique.Name), Until: m.unique.Until}
+	}
 	if carry := x.carry(); len(carry) > maxCopiedCarry {
 		m.carried = new(carry)
 	} else if carry != "" {

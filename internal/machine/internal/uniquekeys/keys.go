@@ -42,12 +42,22 @@ func (u *Key) Fields(k *codec.Coder) {
 	}
 }
 
+// outlivesBit shares a number with Corrected. A flag of the record would change its layout, and so move it.
+const outlivesBit = 1 << 32
+
 func (u *Key) record() keytable.Record {
-	return keytable.Record{Key: u.Name, Rev: command.Rev(u.ID), Created: command.Rev(u.Corrected), Due: u.Until, Real: u.outlives}
+	r := keytable.Record{Key: u.Name, Rev: command.Rev(u.ID), Created: command.Rev(u.Corrected), Due: u.Until}
+	if u.outlives {
+		r.Created |= outlivesBit
+	}
+	return r
 }
 
 func keyOf(r *keytable.Record) Key {
-	return Key{Name: r.Key, ID: command.TaskID(r.Rev), Corrected: table.Corrected(r.Created), Until: r.Due, outlives: r.Real}
+	return Key{
+		Name: r.Key, ID: command.TaskID(r.Rev), Until: r.Due,
+		Corrected: table.Corrected(r.Created &^ outlivesBit), outlives: r.Created&outlivesBit != 0,
+	}
 }
 
 // Table has what concerns the keys of all queues. The zero value is empty.

@@ -3,6 +3,7 @@ package uniquekeys
 import (
 	"encoding/binary"
 	"iter"
+	"unsafe"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/keytable"
@@ -18,6 +19,8 @@ type end struct {
 	id    command.TaskID
 }
 
+func (e end) before(o end) bool { return e.until < o.until || (e.until == o.until && e.id < o.id) }
+
 func idKey(id command.TaskID) string {
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], uint64(id))
@@ -25,9 +28,7 @@ func idKey(id command.TaskID) string {
 }
 
 // Less orders queues by their first windows.
-func (all *Keys) Less(o *Keys) bool {
-	return all.first.until < o.first.until || (all.first.until == o.first.until && all.first.id < o.first.id)
-}
+func (all *Keys) Less(o *Keys) bool { return all.first.before(o.first) }
 
 // SetIndex is for [table.Heap].
 func (all *Keys) SetIndex(i int) { all.place = i }
@@ -40,14 +41,17 @@ func (all *Keys) windowCount() int {
 }
 
 func (all *Keys) openWindow(u *Key) bool {
-	if !created(&all.byEnd).Add(&keytable.Record{Rank: u.Until, Key: idKey(u.ID), Value: []byte(u.Name)}) {
+	name := unsafe.Slice(unsafe.StringData(u.Name), len(u.Name)) // the table never writes to it
+	if !created(&all.byEnd).Add(&keytable.Record{Rank: u.Until, Key: idKey(u.ID), Value: name}) {
 		return false
 	}
 
-	all.noteFirst()
-	if all.windowCount() == 1 {
+	switch e := (end{u.Until, u.ID}); {
+	case all.windowCount() == 1:
+		all.first = e
 		all.table.windows.Push(all)
-	} else {
+	case e.before(all.first):
+		all.first = e
 		all.table.windows.Fix(all.place)
 	}
 	return true
@@ -55,18 +59,14 @@ func (all *Keys) openWindow(u *Key) bool {
 
 func (all *Keys) closeWindow(u *Key) {
 	all.byEnd.Seek(u.Until, idKey(u.ID)).Delete()
-	if all.windowCount() == 0 {
+	switch {
+	case all.windowCount() == 0:
 		all.table.windows.Remove(all.place)
-		return
+	case all.first == end{u.Until, u.ID}:
+		until, id, _ := all.byEnd.Min()
+		all.first = end{until, command.TaskID(binary.BigEndian.Uint64([]byte(id)))}
+		all.table.windows.Fix(all.place)
 	}
-
-	all.noteFirst()
-	all.table.windows.Fix(all.place)
-}
-
-func (all *Keys) noteFirst() {
-	until, id, _ := all.byEnd.Min()
-	all.first = end{until, command.TaskID(binary.BigEndian.Uint64([]byte(id)))}
 }
 
 // NextEnd returns the queue whose window ends first, or nil, and the real time of that end.
@@ -77,10 +77,9 @@ func (t *Table) NextEnd() (queue *Keys, until uint64) {
 	return t.windows[0], t.windows[0].first.until
 }
 
-// FirstToEnd returns the key whose window ends first. There must be one.
-func (all *Keys) FirstToEnd() Key {
-	u, _ := all.Get(string(all.byEnd.Seek(all.first.until, idKey(all.first.id)).Record().Value))
-	return u
+// FirstToEnd returns the name of the key whose window ends first, which must exist, and its task.
+func (all *Keys) FirstToEnd() (name string, task command.TaskID) {
+	return string(all.byEnd.Seek(all.first.until, idKey(all.first.id)).Record().Value), all.first.id
 }
 
 // MoveWindow changes the end of the window of a key that was just read.
