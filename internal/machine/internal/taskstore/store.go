@@ -61,6 +61,12 @@ func (s *Store) Len() int { return s.count }
 // Memory estimates the heap of the pages as if all tasks were resident, so that it is the same on all replicas.
 func (s *Store) Memory() uint64 { return uint64(len(s.slots)) * 8 * (pageSize + 8) }
 
+// MaxPages keeps a Ref within 32 bits, with room for the tasks of any command. So many pages take 36 GiB by Memory alone.
+const MaxPages = math.MaxUint32/pageSize - 1<<16
+
+// Full reports whether no command may add tasks. It is the same on all replicas.
+func (s *Store) Full() bool { return len(s.slots) >= MaxPages }
+
 // Find returns the task of an ID, or 0.
 func (s *Store) Find(id command.TaskID) Ref {
 	first, ok := s.slots[id/pageSize]
@@ -108,9 +114,6 @@ func (s *Store) addPage(p *page) (first Ref) {
 		first, s.free = s.free[last], s.free[:last]
 		s.pages[first/pageSize] = p
 	} else {
-		if len(s.pages) > math.MaxUint32/pageSize { // at least 36 GiB by Memory alone
-			panic("taskstore: too many pages of tasks")
-		}
 		first = Ref(len(s.pages)) * pageSize
 		s.pages = append(s.pages, p)
 	}

@@ -28,14 +28,15 @@ func TestPackingKnowsEveryFieldOfATask(t *testing.T) {
 	require.Zero(t, unsafe.Offsetof(task{}.Node), "see taskOf")
 }
 
-func TestAChangeOfACopyIsNotLostSilently(t *testing.T) {
+func TestAChangeOfACopyFailsTheCheck(t *testing.T) {
 	r := newRig(t)
 	r.tasks.SetDelay(0)
 	r.do(r.open(), command.OpSubmit, &command.Submit{Queue: "q", Tasks: make([]command.TaskSpec, 1)})
 
 	first := r.queues["q"].all.First
-	require.Panics(t, func() { r.peek(first).extra() })
-	require.NotPanics(t, func() { r.unpacked(first).extra() })
+	require.NoError(t, r.Check(command.TaskID(r.shared.IDs), 0))
+	r.peek(first).extra()
+	require.ErrorContains(t, r.Check(command.TaskID(r.shared.IDs), 0), "a copy of the packed task")
 }
 
 func TestTheRecordsStayInTheirSizeClasses(t *testing.T) {

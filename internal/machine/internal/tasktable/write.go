@@ -235,8 +235,8 @@ func (w *taskWriter) follow(k *codec.Coder, heads ...command.TaskID) {
 
 // changing is the write barrier of a task.
 func (x *task) changing() {
-	if x.detached { // the change would be lost on this replica alone, so Apply halts instead
-		panic("tasks: a copy of a packed task is changed")
+	if x.detached {
+		x.queue.table.lostChange = x.id
 	}
 	x.queue.savedTasks.BeforeWriteNumber(uint64(x.id))
 }
