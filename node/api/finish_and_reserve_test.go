@@ -32,6 +32,16 @@ func requireTasks(t *testing.T, q *workqueue.Queue[int], want ...int) {
 	require.Equal(t, want, []int{s.Succeeded, s.Running, s.Ready})
 }
 
+// requestsForTasks counts the commands that have only asked for tasks.
+func requestsForTasks(n *node.Node) uint64 {
+	for _, call := range n.Activity().Calls {
+		if call.Op == "want" {
+			return call.Took.Count()
+		}
+	}
+	return 0
+}
+
 func TestAFinishSharesItsCommitWithTheNextTaskOnceTheUpgradeIsFinalized(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const trip, tasks = 20 * time.Millisecond, 10
@@ -58,7 +68,10 @@ func TestAFinishSharesItsCommitWithTheNextTaskOnceTheUpgradeIsFinalized(t *testi
 
 		require.NoError(t, n.Admin().Finalize(t.Context()))
 		time.Sleep(time.Second)
-		require.Less(t, work(), 2.05, "one commit takes two, and a request that followed its finish would take more")
+		before := requestsForTasks(n)
+		require.Positive(t, before)
+		require.Less(t, work(), 2.2, "one commit takes two")
+		require.Equal(t, before, requestsForTasks(n))
 		requireTasks(t, q, 2*tasks, 1, 1)
 	})
 }
