@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/lag"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
@@ -19,7 +18,8 @@ import (
 // goroutines that are ready to run, and never for a timer or for an answer.
 
 const (
-	// joinFrom is the number of writes in flight from which a new one looks for company.
+	// joinFrom is the number of concurrent writers from which they look for company. Those that have been answered
+	// but have not run yet count too, or the first writes after each commit would go alone and start a commit early.
 	joinFrom = 4
 	// sharedBytes is the size at which a shared command takes no further part. All of its parts wait for its last
 	// byte, which matters on a narrow link.
@@ -36,7 +36,7 @@ func (c *Client) joins(k *call) bool {
 	case len(c.gathered) > 0:
 		return true
 	}
-	return c.gates.Gate(flow.Writes).Parcels() >= joinFrom && c.host.KnownVersion() >= version.JoinedPuts
+	return c.writers.Load() >= joinFrom && c.host.KnownVersion() >= version.JoinedPuts
 }
 
 // addGathered keeps k for the next sendGathered. c.mu is held.
