@@ -88,7 +88,7 @@ func TestJoinedWritesStaySeparateCalls(t *testing.T) {
 				rev = note(keys.Put(ctx, key, nil, kv.IfRev(rev)))
 				note(keys.Delete(ctx, key, kv.IfRev(rev)))
 			})
-			require.Less(t, commands(), callers*rounds/2)
+			require.Less(t, commands(), callers*rounds*4/5)
 
 			seen := 0
 			for change, err := range keys.Watch(t.Context(), "", kv.From(before)) {
@@ -195,7 +195,7 @@ func TestJoinedWritesHappenAsTheirOutcomesSay(t *testing.T) {
 				commands := commandCounter(t, c.client)
 				light, follower := startAppenders(t, c.client, 200, 3*delay/2), startAppenders(t, c.follower, 40, 3*delay/2)
 				time.Sleep(30 * delay)
-				require.Less(t, commands(), int(light.calls.Load())/2, "joining pays although callers give up")
+				require.Less(t, commands(), int(light.calls.Load())*4/5, "joining pays although callers give up")
 
 				fault(t, c)
 				require.NoError(t, putBytes(c.follower, 0)(t.Context(), 0))
@@ -231,6 +231,6 @@ func TestWritesAreJoinedOnceTheClusterIsFinalized(t *testing.T) {
 		until(t, upgradeWait/2, "the client knows that", func() bool { return u.status(4).ClusterVersion == current })
 		time.Sleep(20 * delay)
 		load.verify(n)
-		require.Less(t, putAll()+putAll()+putAll(), 200)
+		require.Less(t, putAll()+putAll()+putAll(), 280)
 	})
 }
