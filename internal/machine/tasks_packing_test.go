@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-var packingSeeds = flag.Uint64("packing.seeds", 12, "number of seeds of TestPackingIsOnlyALayout")
+var packingSeeds = flag.Uint64("packing.seeds", 16, "number of seeds of TestPackingIsOnlyALayout")
 
 func packAtOnce(m *Machine) {
 	m.tasks.Store().SetDelay(0)

@@ -101,6 +101,9 @@ func (p *page) insert(i int, h header, r *Record) {
 	if c.hasBlob() {
 		free := slices.IndexFunc(p.blobs, blob.unused)
 		if free < 0 {
+			if n := len(p.blobs); n == cap(p.blobs) { // append would grow beyond what a page can use
+				p.blobs = append(make([]blob, 0, min(2*n+1, maxRecords)), p.blobs...)
+			}
 			free, p.blobs = len(p.blobs), append(p.blobs, blob{})
 		}
 		c[atBlob] = byte(free)

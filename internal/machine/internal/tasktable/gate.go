@@ -10,10 +10,10 @@ import (
 
 // gate returns the key that x waits for, or "".
 func (x *task) gate() string {
-	if x.more == nil || x.more.ties == nil {
+	if x.more == nil || x.more.ties == nil || x.more.ties.gate == nil {
 		return ""
 	}
-	return x.more.ties.gate
+	return *x.more.ties.gate
 }
 
 // setGate changes the gate of a task, but not its place.
@@ -26,10 +26,11 @@ func (t *Table) setGate(x *task, key string) {
 	if len(t.gates[old]) == 0 {
 		delete(t.gates, old)
 	}
-	x.tie().gate = key
+	x.tie().gate = nil
 	if key == "" {
 		return
 	}
+	x.more.ties.gate = new(key)
 	if t.gates == nil {
 		t.gates = map[string]map[command.TaskID]*task{}
 	}

@@ -18,8 +18,7 @@ func (t *Table) keepKeys(x *task, how command.TaskState) {
 	}
 	x.more.keys = keptkeys.Join(order, x.uniqueKey())
 
-	u := x.uniqueRecord()
-	x.more.flags.set(flagHadWindow, u != nil && u.Until != 0 && how != command.StateCancelled)
+	x.more.flags.set(flagHadWindow, x.uniqueRecord().HasWindow && how != command.StateCancelled)
 }
 
 // keptKeys returns what keepKeys has stored.
@@ -52,20 +51,20 @@ func (x *task) hadUniqueKey(key string, states uint64) bool {
 	return states&command.KeptKeys != 0
 }
 
-// uniqueRecord returns the record of the unique key that a task holds or remembers, or nil.
-func (x *task) uniqueRecord() *uniquekeys.Key {
+// uniqueRecord returns the unique key that a task holds or remembers, or the zero value.
+func (x *task) uniqueRecord() uniquekeys.Held {
 	switch m := x.more; {
 	case m != nil && m.unique != nil:
-		return m.unique
-	case m != nil && m.memo != nil:
-		return m.memo.unique
+		return *m.unique
+	case m != nil && m.memo != nil && m.memo.unique != nil:
+		return m.memo.unique.Held()
 	}
-	return nil
+	return uniquekeys.Held{}
 }
 
 // uniqueKey returns the unique key that a task has or had.
 func (x *task) uniqueKey() string {
-	if u := x.uniqueRecord(); u != nil {
+	if u := x.uniqueRecord(); u.Name != "" {
 		return u.Name
 	}
 

@@ -50,7 +50,7 @@ func (x *task) packable() bool {
 	}
 
 	s := x.more.ties
-	return s == nil || (s.line == nil && len(s.after) == 0 && len(s.next) == 0 && s.members == nil && s.gate == "")
+	return s == nil || (s.line == nil && len(s.after) == 0 && len(s.next) == 0 && s.members == nil && s.gate == nil)
 }
 
 // taskCopy is a packed task that was decoded. Its bytes and strings may point into the pack.
@@ -58,7 +58,7 @@ type taskCopy struct {
 	task   task
 	more   extras
 	ties   ties
-	unique uniquekeys.Key
+	unique uniquekeys.Held
 	carry  string
 
 	reader codec.Coder
@@ -240,7 +240,7 @@ func (m *extras) packedFields(k *codec.Coder, head uint64) {
 	k.Uint32(&m.counted)
 	if head&hasUnique != 0 {
 		textField(k, &m.unique.Name)
-		k.Uint64(&m.unique.Until)
+		k.Bool(&m.unique.HasWindow)
 	}
 	if head&hasHistory == 0 {
 		return
@@ -292,7 +292,7 @@ func (x *task) clone() *task {
 	x.more, m.checkpoint, m.value = m, bytes.Clone(m.checkpoint), bytes.Clone(m.value)
 	m.err, m.node = strings.Clone(m.err), strings.Clone(m.node)
 	if m.unique != nil {
-		m.unique = &uniquekeys.Key{Name: strings.Clone(m.unique.Name), Until: m.unique.Until}
+		m.unique = &uniquekeys.Held{Name: strings.Clone(m.unique.Name), HasWindow: m.unique.HasWindow}
 	}
 	if carry := x.carry(); len(carry) > maxCopiedCarry {
 		m.carried = new(carry)

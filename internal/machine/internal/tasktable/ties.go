@@ -24,7 +24,7 @@ type ties struct {
 	members  *group         // nil unless it is the final task of a group
 	memberOf command.TaskID // the final task of its group; 0 is none
 
-	gate string // the key that it waits for; "" is none
+	gate *string // the key that it waits for, or nil; a string would move ties into the next size class
 
 	releasedBy uint64 // the open sweep that selected it when it stopped waiting; 0 is none
 }

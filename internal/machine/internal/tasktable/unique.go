@@ -1,8 +1,6 @@
 package tasktable
 
 import (
-	"strings"
-
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
@@ -11,9 +9,8 @@ import (
 
 // take files a unique key for a task. Only one with a window needs an alarm: the others go with the
 // end of their task.
-func (x *task) take(u *uniquekeys.Key) {
-	x.extra().unique = u
-	x.queue.uniques.Take(u)
+func (x *task) take(u uniquekeys.Key) {
+	x.extra().unique = new(x.queue.uniques.Take(u))
 	x.queue.index(uniquekeys.Memory(u.Name))
 }
 
@@ -32,9 +29,11 @@ func (t *Table) free(q *queue, key string) {
 func (q *queue) readUniques(k *codec.Coder) {
 	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
 		var u uniquekeys.Key
-		if u.Fields(k); !q.uniques.Take(&u) {
+		if u.Fields(k); u.Name == "" || q.uniques.Has(u.Name) {
 			k.Fail("unique key twice")
+			return
 		}
+		q.uniques.Take(u)
 		q.index(uniquekeys.Memory(u.Name))
 	}
 }
@@ -44,7 +43,7 @@ func (t *Table) tieUniques(k *codec.Coder, q *queue) {
 	var outliving []string
 	for u := range q.uniques.All() {
 		if x := t.task(u.ID); x != nil && x.queue == q && x.extra().unique == nil {
-			x.more.unique = &uniquekeys.Key{Name: strings.Clone(u.Name), Until: u.Until}
+			x.more.unique = new(u.Detached())
 		} else if x != nil {
 			k.Fail("unique key of another task")
 		}

@@ -42,6 +42,18 @@ func (u *Key) Fields(k *codec.Coder) {
 	}
 }
 
+// Held is what a task keeps of the key that it holds.
+type Held struct {
+	Name      string
+	HasWindow bool
+}
+
+// Held shares the name of the key.
+func (u *Key) Held() Held { return Held{u.Name, u.Until != 0} }
+
+// Detached is Held for a key that was read from [Keys]. It keeps no page of them in memory.
+func (u *Key) Detached() Held { return Held{keytable.Detach(u.Name), u.Until != 0} }
+
 // outlivesBit shares a number with Corrected. A flag of the record would change its layout, and so move it.
 const outlivesBit = 1 << 32
 
@@ -132,15 +144,14 @@ func (all *Keys) All() iter.Seq[Key] {
 	}
 }
 
-// Take adds a key. It returns false if the key is taken or its task has another, which only a damaged snapshot asks.
-func (all *Keys) Take(u *Key) bool {
-	r := u.record()
-	if u.Name == "" || !created(&all.byName).Add(&r) {
-		return false
+// Take adds a key that is not taken, and returns what its task keeps of it.
+func (all *Keys) Take(u Key) Held {
+	if u.Until != 0 {
+		all.openWindow(&u)
 	}
-
+	created(&all.byName).Add(new(u.record()))
 	all.table.count++
-	return u.Until == 0 || all.openWindow(u)
+	return u.Held()
 }
 
 // Free removes a key that is taken, and returns it.

@@ -3,14 +3,13 @@ package uniquekeys
 import (
 	"encoding/binary"
 	"iter"
-	"unsafe"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/keytable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
-// Keys.byEnd has the keys with a window: the rank is its end, the key is the ID of the task, and the value is the name.
+// Keys.byEnd has the keys with a window: the rank is its end, and the key is the ID of the task and the name.
 // Each queue has an index of its own, so that deleting a queue drops all of them in one step.
 
 // end orders windows.
@@ -21,10 +20,12 @@ type end struct {
 
 func (e end) before(o end) bool { return e.until < o.until || (e.until == o.until && e.id < o.id) }
 
-func idKey(id command.TaskID) string {
-	var b [8]byte
-	binary.BigEndian.PutUint64(b[:], uint64(id))
-	return string(b[:])
+const idBytes = 8
+
+func (u *Key) endKey() string {
+	var id [idBytes]byte
+	binary.BigEndian.PutUint64(id[:], uint64(u.ID))
+	return string(id[:]) + u.Name
 }
 
 // Less orders queues by their first windows.
@@ -40,11 +41,11 @@ func (all *Keys) windowCount() int {
 	return all.byEnd.Len()
 }
 
-func (all *Keys) openWindow(u *Key) bool {
-	name := unsafe.Slice(unsafe.StringData(u.Name), len(u.Name)) // the table never writes to it
-	if !created(&all.byEnd).Add(&keytable.Record{Rank: u.Until, Key: idKey(u.ID), Value: name}) {
-		return false
-	}
+// openWindow also makes u.Name a part of the index's key, so that a long name is in memory only once.
+func (all *Keys) openWindow(u *Key) {
+	key := u.endKey()
+	u.Name = key[idBytes:]
+	created(&all.byEnd).Add(&keytable.Record{Rank: u.Until, Key: key})
 
 	switch e := (end{u.Until, u.ID}); {
 	case all.windowCount() == 1:
@@ -54,17 +55,16 @@ func (all *Keys) openWindow(u *Key) bool {
 		all.first = e
 		all.table.windows.Fix(all.place)
 	}
-	return true
 }
 
 func (all *Keys) closeWindow(u *Key) {
-	all.byEnd.Seek(u.Until, idKey(u.ID)).Delete()
+	all.byEnd.Seek(u.Until, u.endKey()).Delete()
 	switch {
 	case all.windowCount() == 0:
 		all.table.windows.Remove(all.place)
 	case all.first == end{u.Until, u.ID}:
-		until, id, _ := all.byEnd.Min()
-		all.first = end{until, command.TaskID(binary.BigEndian.Uint64([]byte(id)))}
+		until, key, _ := all.byEnd.Min()
+		all.first = end{until, command.TaskID(binary.BigEndian.Uint64([]byte(key[:idBytes])))}
 		all.table.windows.Fix(all.place)
 	}
 }
@@ -79,15 +79,16 @@ func (t *Table) NextEnd() (queue *Keys, until uint64) {
 
 // FirstToEnd returns the name of the key whose window ends first, which must exist, and its task.
 func (all *Keys) FirstToEnd() (name string, task command.TaskID) {
-	return string(all.byEnd.Seek(all.first.until, idKey(all.first.id)).Record().Value), all.first.id
+	_, key, _ := all.byEnd.Min()
+	return key[idBytes:], all.first.id
 }
 
 // MoveWindow changes the end of the window of a key that was just read.
 func (all *Keys) MoveWindow(u Key, until uint64, corrected table.Corrected) {
 	all.closeWindow(&u)
 	u.Until, u.Corrected = until, corrected
-	all.byName.Seek(0, u.Name).Set(new(u.record()))
 	all.openWindow(&u)
+	all.byName.Seek(0, u.Name).Set(new(u.record()))
 }
 
 // SampleOutliving yields some of the keys whose tasks have finished. It visits about most keys in all queues together,
@@ -101,7 +102,7 @@ func (all *Keys) SampleOutliving(most uint64) iter.Seq[Key] {
 
 		samples := n*most/all.table.count + 1
 		for r := range all.byEnd.Sample(int((n + samples - 1) / samples)) {
-			if u, _ := all.Get(string(r.Value)); u.outlives && !yield(u) {
+			if u, _ := all.Get(r.Key[idBytes:]); u.outlives && !yield(u) {
 				return
 			}
 		}
