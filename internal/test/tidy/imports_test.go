@@ -116,7 +116,7 @@ func TestNothingThatShipsImportsTestCode(t *testing.T) {
 }
 
 func TestOnlyPackagesThatKeepOrReadAStateImportTheStateMachine(t *testing.T) {
-	const allowed = "internal/machine/... internal/localstate internal/test/... consensus/internal/core/... consensus/internal/voter " +
+	const allowed = "internal/machine/... internal/seam/localstate internal/test/... consensus/internal/core/... consensus/internal/voter " +
 		"consensus/engine consensus/bft/internal/app node node/internal/archive node/internal/backupfile node/internal/stuck"
 	files, _ := tree(t)
 	for _, f := range files {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/seam/localstate"
 	"github.com/clatter-go/clatter/node/internal/backupfile"
 )
 

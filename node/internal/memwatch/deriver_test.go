@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/seam/localstate"
 	"github.com/clatter-go/clatter/node/internal/sizing"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/seam/localstate"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/internal/stuck"
 )

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/seam/localstate"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/internal/sizing"
