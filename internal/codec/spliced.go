@@ -13,7 +13,7 @@ type Spliced struct {
 	rest   []byte // the encoding without the values
 	values []splice
 	few    [2]splice // the array of values, if they fit
-	short  [48]byte  // likewise of rest
+	short  [96]byte  // likewise of rest: a change of a key has the key twice, and four revisions of nine bytes
 }
 
 type splice struct {
