@@ -37,7 +37,12 @@ func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTas
 
 	waiting, stopWaiting := context.WithCancel(ctx)
 	defer stopWaiting()
-	finished := awaitFinish(ctx, settle, stopWaiting)
+	finished := awaitFinish(ctx, settle, func(err error) {
+		c.releaseRequest() // the rest of a valid request is small
+		if err != nil {
+			stopWaiting()
+		}
+	})
 	res, err := h.reserveNext(waiting, c, req, finished)
 	if err := finished(); err != nil {
 		return nil, err
@@ -49,9 +54,9 @@ func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTas
 	return res, nil
 }
 
-// awaitFinish waits in the background for as long as FinishTask would, and calls failed if that would fail.
+// awaitFinish waits in the background for as long as FinishTask would, and then calls settled with its error.
 // The function that it returns waits for the outcome, and must be called.
-func awaitFinish(ctx context.Context, settle func(context.Context) error, failed func()) func() error {
+func awaitFinish(ctx context.Context, settle func(context.Context) error, settled func(error)) func() error {
 	var err error
 	done := make(chan struct{})
 	go func() {
@@ -61,9 +66,8 @@ func awaitFinish(ctx context.Context, settle func(context.Context) error, failed
 			ctx, cancel = context.WithTimeout(ctx, callTimeout)
 			defer cancel()
 		}
-		if err = continuing(ctx, settle(ctx)); err != nil {
-			failed()
-		}
+		err = continuing(ctx, settle(ctx))
+		settled(err)
 	}()
 
 	return func() error {

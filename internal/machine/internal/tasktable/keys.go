@@ -96,12 +96,10 @@ func (k *keyed) unlink(x *task) {
 }
 
 func (t *Table) firstUnkeyed(from taskstore.Ref) taskstore.Ref {
-	for x := range t.walk(from, (*task).next) {
-		if x.account() == nil {
-			return x.Ref()
-		}
+	for from != 0 && t.hasFairKey(from) {
+		from = t.tasks.Next(from, taskstore.InPlace)
 	}
-	return 0
+	return from
 }
 
 // countHeld adds a finished task to what its key holds if n is 1, and removes it if n is -1.

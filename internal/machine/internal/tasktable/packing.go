@@ -3,6 +3,7 @@ package tasktable
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"math"
 	"strings"
 	"unsafe"
@@ -80,6 +81,7 @@ const (
 	hasUnique
 	hasHistory
 	hasLog
+	hasAccount
 )
 
 func (x *task) head() uint64 {
@@ -98,8 +100,18 @@ func (x *task) head() uint64 {
 		add(hasUnique, m.unique != nil)
 		add(hasHistory, m.hasHistory())
 		add(hasLog, m.log != nil)
+		add(hasAccount, x.account() != nil)
 	}
 	return head
+}
+
+// hasFairKey reads only the head of a packed task.
+func (t *Table) hasFairKey(ref taskstore.Ref) bool {
+	if x := t.resident(ref); x != nil {
+		return x.account() != nil
+	}
+	head, _ := binary.Uvarint(t.tasks.Read(ref, new(taskstore.Node)).Bytes)
+	return head&hasAccount != 0
 }
 
 // encodeTask is a [taskstore.Encoder]. decode must change with it.
