@@ -275,9 +275,15 @@ func TestADiskErrorStopsAReplicaUntilItIsRepaired(t *testing.T) {
 
 func TestAReplicaWhoseStateDiffersStopsAtTheNextCheckpoint(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 4, 10)
-	c.await("the first block", func() bool { return c.top() > 0 })
-	c.level(c.hosts...) // without a client, no block follows
+	c := planCluster(t, 4, 10)
+	c.configure = func(cfg *Config) { cfg.FinalizeAfter = -1 } // so no block arrives while the state is replaced
+	for _, h := range c.hosts {
+		h.start()
+	}
+	for _, h := range c.hosts {
+		c.await("all run consensus", func() bool { return h.currentChain() != nil })
+	}
+
 	h := c.hosts[0]
 	forged := server.Forge(h.server.Checkpoint())
 	require.NoError(t, h.server.Restore(forged, sha256.Sum256(forged)))
