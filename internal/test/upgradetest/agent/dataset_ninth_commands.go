@@ -18,6 +18,26 @@ func init() {
 	)
 }
 
+// rawSession sends commands as they are given.
+type rawSession struct {
+	d   *dataset
+	id  command.SessionID
+	seq uint64
+}
+
+func openRawSession(d *dataset) *rawSession {
+	open := command.Encode(&command.OpenSession{TTL: uint64(late), Node: "raw", Boot: 1, Nonce: rand.Uint64()})
+	return &rawSession{d: d, id: command.SessionID(must(d.send(command.Cmd{Op: command.OpOpenSession, Body: open})).N)}
+}
+
+// send returns the answer to a command that must succeed.
+func (s *rawSession) send(op command.Op, body command.Message) []byte {
+	s.seq++
+	r := must(s.d.send(command.Cmd{Session: s.id, Seq: s.seq, Op: op, Body: command.Encode(body)}))
+	expect(r.Code == command.OK, "command %d: answer %d: %q", op, r.Code, r.Body)
+	return r.Body
+}
+
 // sendJoinedWrites appends under a once key, in one command with a write whose condition fails.
 func sendJoinedWrites(d *dataset) {
 	part := func(kind command.KeyOpKind, checks ...command.Check) []byte {
@@ -25,11 +45,11 @@ func sendJoinedWrites(d *dataset) {
 	}
 	batch := command.Batch{Parts: []command.Part{
 		{Body: part(command.KeyPut, command.Check{Key: d.name("joined/"), Rev: 1})},
-		{Body: part(command.KeyAppend), Once: command.OnceKey{Key: d.name("joined"), Digest: []byte("digest")}},
+		{Body: part(command.KeyAppend), Once: command.OnceKey{Key: d.name("joined"), Digest: make([]byte, 16)}},
 	}}
 
 	var answer command.BatchAnswer
-	check(command.Decode(must(d.send(command.Cmd{Op: command.OpTxnBatch, Body: command.Encode(&batch)})).Body, &answer))
+	check(command.Decode(openRawSession(d).send(command.OpTxnBatch, &batch), &answer))
 	expectEqual("answers", []command.Code{answer.Results[0].Code, answer.Results[1].Code}, []command.Code{command.Conflict, command.OK})
 }
 
@@ -47,22 +67,16 @@ func fillRaises(d *dataset) {
 	q, name := queue(d, "raised", wq.Config{}), d.name("raised")
 	must(q.SubmitAll(d.ctx, copies(3, "raised")))
 
-	open := command.Encode(&command.OpenSession{TTL: uint64(late), Node: "raising", Boot: 1, Nonce: rand.Uint64()})
-	session, seq := command.SessionID(must(d.send(command.Cmd{Op: command.OpOpenSession, Body: open})).N), uint64(0)
-	send := func(op command.Op, body command.Message) {
-		seq++
-		expectEqual("answer", must(d.send(command.Cmd{Session: session, Seq: seq, Op: op, Body: command.Encode(body)})).Code, command.OK)
-	}
-
-	send(command.OpWant, &command.Want{Queue: name, N: 1, Raise: true})
+	session := openRawSession(d)
+	session.send(command.OpWant, &command.Want{Queue: name, N: 1, Raise: true})
 	for _, more := range []uint64{1, 0} {
 		var claims command.Assignment
-		check(command.Decode(must(d.query(command.Query{Kind: command.QueryClaims, Session: session, Name: name})).Body, &claims))
+		check(command.Decode(must(d.query(command.Query{Kind: command.QueryClaims, Session: session.id, Name: name})).Body, &claims))
 		expectEqual("claims", len(claims.Tasks), 1)
 
 		task := claims.Tasks[0]
 		end := command.End{ID: task.ID, Claim: task.Claim, How: command.EndDone}
-		send(command.OpFinish, &command.Finish{Queue: name, Ends: []command.End{end}, Raise: command.Raise{N: more, Seen: task.Claim}})
+		session.send(command.OpFinish, &command.Finish{Queue: name, Ends: []command.End{end}, Raise: command.Raise{N: more, Seen: task.Claim}})
 	}
 }
 
@@ -80,6 +94,6 @@ func usePinnedLimit(d *dataset) {
 	take := command.Take{Name: d.name("pinned"), Key: "k", N: 1, Limit: command.Limit{Tokens: 30, Span: uint64(late), Burst: 30}, Policy: command.LimitFollow}
 
 	var taken command.Taken
-	check(command.Decode(must(d.send(command.Cmd{Op: command.OpTake, Body: command.Encode(&take)})).Body, &taken))
+	check(command.Decode(openRawSession(d).send(command.OpTake, &take), &taken))
 	expectEqual("limit that applied", taken.Stored.Tokens, 20)
 }
