@@ -114,7 +114,10 @@ func fillAttempts(d *dataset) {
 
 func readAttempts(d *dataset) {
 	s := must(oneAttempt(d).Stats(d.ctx))
-	expectEqual("attempts and dead tasks", []int{s.Settings.MaxAttempts, s.Dead}, []int{1, 1})
+	expectEqual("dead tasks", s.Dead, 1)
+	if d.filling { // the attempts end with the session that has set them
+		expectEqual("attempts", s.Settings.MaxAttempts, 1)
+	}
 }
 
 func useAttempts(d *dataset) {

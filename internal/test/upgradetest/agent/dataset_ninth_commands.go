@@ -95,5 +95,5 @@ func usePinnedLimit(d *dataset) {
 
 	var taken command.Taken
 	check(command.Decode(openRawSession(d).send(command.OpTake, &take), &taken))
-	expectEqual("limit that applied", taken.Stored.Tokens, 20)
+	expectEqual("burst that applied", taken.Stored.Burst, 20)
 }

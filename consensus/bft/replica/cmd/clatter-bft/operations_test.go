@@ -40,7 +40,7 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 		for i := range 3 {
 			running = append(running, spawn(t, dir, "charter", fmt.Sprint("r", i+1), append(flags, "--new", "--http", fmt.Sprint(host, ":", 32100+i))...))
 		}
-		awaitPage("/metrics", http.StatusOK, "\nclatter_bft_rules 2\n")
+		awaitPage("/metrics", http.StatusOK, "\nclatter_bft_rules 3\n")
 		awaitPage("/readyz", http.StatusOK, "ok")
 		require.Eventually(t, func() bool { code, _, _ := typed(t, dir, status); return code == 0 }, patience, 20*time.Millisecond)
 		return running
