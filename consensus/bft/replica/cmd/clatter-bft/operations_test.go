@@ -56,7 +56,7 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 	awaitPage("/livez", http.StatusOK, "ok")
 	code, out, _ := typed(t, dir, status)
 	require.Equal(t, 1, code)
-	require.Regexp(t, `r1 .* 2 of 2 +only 1 of 4.*\nr2 .*refused`, out)
+	require.Regexp(t, `r1 .* 3 of 3 +only 1 of 4.*\nr2 .*refused`, out)
 	code, _, _ = typed(t, dir, status+" --print-charter")
 	require.Equal(t, 1, code, "one replica cannot confirm a charter")
 
