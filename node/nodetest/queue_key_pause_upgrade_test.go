@@ -56,10 +56,11 @@ func TestOtherTasksEndAsUsualBeforeFinalizing(t *testing.T) {
 		state   string
 	}{
 		"no pause":     {[]workqueue.TaskOption{fair, ordered}, 0, errReceiverDown, "dead"},
-		"no order key": {[]workqueue.TaskOption{fair}, time.Hour, errReceiverDown, "dead"},
-		"no fair key":  {[]workqueue.TaskOption{ordered}, time.Hour, errReceiverDown, "dead"},
-		"discarded":    {[]workqueue.TaskOption{fair, ordered}, time.Hour, workqueue.Discard(errReceiverDown), "discarded"},
-		"success":      {[]workqueue.TaskOption{fair, ordered}, time.Hour, nil, "done"},
+		"finite pause": {[]workqueue.TaskOption{fair, ordered}, time.Hour, errReceiverDown, "dead"},
+		"no order key": {[]workqueue.TaskOption{fair}, math.MaxInt64, errReceiverDown, "dead"},
+		"no fair key":  {[]workqueue.TaskOption{ordered}, math.MaxInt64, errReceiverDown, "dead"},
+		"discarded":    {[]workqueue.TaskOption{fair, ordered}, math.MaxInt64, workqueue.Discard(errReceiverDown), "discarded"},
+		"success":      {[]workqueue.TaskOption{fair, ordered}, math.MaxInt64, nil, "done"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := nodetest.New(t, 1, manually).Node(0)

@@ -50,7 +50,7 @@ func TestAClusterOnDisksThatHasServedWithoutABackupIsNotReplacedUnasked(t *testi
 
 				n := f.launch(1)[0]
 				if c.waits {
-					require.ErrorContains(f, n.Ready(f.within(time.Minute)), "data directories may still exist")
+					require.ErrorContains(f, n.Ready(f.within(time.Minute)), "would start an empty cluster")
 					f.allow(n)
 				}
 				require.NoError(f, n.Ready(f.within(time.Minute)))

@@ -35,7 +35,7 @@ func PauseKey(j *executor.Job, d time.Duration) {
 	if tooEarly && q.warnings.Allow("pause key", time.Minute) {
 		q.engine.Go(func() {
 			q.engine.Log.Warn("workqueue: Task.PauseKey pauses no key until the cluster's upgrade is finalized; "+
-				"meanwhile, a task with an order key is retried instead of dying",
+				"meanwhile, a task with an order key that asks for a pause without end is retried instead of dying",
 				"queue", q.Name, "cluster_version", v, "needs", version.KeyLimits)
 		})
 	}
@@ -45,14 +45,14 @@ func PauseKey(j *executor.Job, d time.Duration) {
 	switch c := h.current(j); {
 	case c == nil:
 	case tooEarly:
-		c.unpaused = true
+		c.unpaused = c.unpaused || d >= command.Indefinitely
 	default:
 		c.pause = max(c.pause, d)
 	}
 }
 
-// Spares keeps a task alive whose pause the cluster cannot store yet. Its death would start the next task of its order
-// key, which is what a handler prevents with that pause.
+// Spares keeps a task alive whose pause without end the cluster cannot store yet. Its death would start the next task of
+// its order key, which is what a handler prevents with that pause. After a shorter pause, that task would start anyway.
 func (h *hand) Spares(j *executor.Job) bool {
 	if j.OrderKey == "" {
 		return false

@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -39,6 +40,9 @@ type valueLoad struct {
 	db              *sql.DB
 	box             *outbox.Outbox
 	api             http.Handler
+
+	finalized atomic.Bool // a whole round of calls has followed cluster version 9
+	shared    bool        // this process has written the shared keys
 }
 
 func addValueLoad(l *load) {
@@ -71,13 +75,18 @@ func addValueLoad(l *load) {
 	l.audits["values"] = v.audit
 }
 
-func newOrigin() origin { return origin{rand.Int64N(1 << 50), newestVersion} }
+// origin is that of a value which this node writes. A checkpoint and a step of a saga add 1 to the seed that they have
+// got, and a result adds 2.
+func (v *valueLoad) origin(seed int64) origin { return origin{seed, newestVersion, v.finalized.Load()} }
 
 func (v *valueLoad) compare(carrier string, o origin, sent, got reflect.Value) {
-	if d := difference(sent, got); d != "" {
+	if d := o.difference(sent, got); d != "" {
 		exitOnError(fmt.Errorf("%s from build level %d has changed at level %d: %s", carrier, o.Level, newestVersion, d))
 	}
 	v.record("received", carrier, fmt.Sprint(o.Level, ">", newestVersion))
+	if o.Exact {
+		v.record("received", carrier, "exact")
+	}
 }
 
 func (v *valueLoad) receive(carrier string, s specimen) {
@@ -90,7 +99,7 @@ func (v *valueLoad) receiveDocument(carrier string, d document) {
 
 // send returns the names of the work that it leaves to others. Delays keep that in flight while nodes are replaced.
 func (v *valueLoad) send(ctx context.Context) string {
-	o := newOrigin()
+	o, version := v.origin(rand.Int64N(1<<50)), must(v.n.Status(ctx)).ClusterVersion
 	task := must(v.tasks.Submit(ctx, o.specimen(), wq.Delay(rand.N(3*time.Second))))
 	outgoing := must(v.toAPI.Submit(ctx, api.JSON[document]{Value: o.document()}))
 	incoming := callAPI(ctx, v.api, "SubmitTask", map[string]any{"queue": fromAPIName, "payloadJson": text(o.document()), "delayMs": rand.N(3000)})["id"]
@@ -98,19 +107,23 @@ func (v *valueLoad) send(ctx context.Context) string {
 	check(v.runs.Start(ctx, run, o.specimen()))
 
 	tx := must(v.db.BeginTx(ctx, nil))
-	check(outbox.Submit(ctx, v.box, tx, v.tasks, o.specimen(), wq.FairKey("outbox")))
+	check(outbox.Submit(ctx, v.box, tx, v.tasks, o.specimen(), wq.OrderKey(run)))
 	check(tx.Commit())
 
-	v.share(ctx)
+	v.share(ctx, o)
 	v.workThroughAPI(ctx)
-	return fmt.Sprint(task, ",", outgoing, ",", incoming, ",", run)
+	v.finalized.Store(version >= 9)
+
+	names := fmt.Sprint(task, ",", outgoing, ",", incoming, ",", run)
+	go func() { _ = catch(func() { v.readResults(context.Background(), names) }) }() // Leave can end the wait, so the audit repeats it
+	return names
 }
 
 // share uses names that all nodes have in common, so that each reads what another has written.
-func (v *valueLoad) share(ctx context.Context) {
-	o, store := newOrigin(), v.n.KV("values/")
+func (v *valueLoad) share(ctx context.Context, o origin) {
+	store := v.n.KV("values/")
 	must(kv.MapOf[specimen](store).Update(ctx, "struct", func(s *specimen) error {
-		if s.Doc.Origin.Level != 0 {
+		if v.shared || s.Doc.Origin.Level != 0 {
 			v.receive("map", *s)
 		}
 		*s = o.specimen()
@@ -120,12 +133,13 @@ func (v *valueLoad) share(ctx context.Context) {
 	// A value that is no struct has no room for its origin, so the keys have that.
 	times := kv.MapOf[map[string]time.Time](store)
 	before, _, err := times.Get(ctx, "times")
-	expect(err == nil || errors.Is(err, kv.ErrNotFound), "times: %v", err)
+	expect(len(before) == 1 || (!v.shared && errors.Is(err, kv.ErrNotFound)), "times: got %v and the error %v", before, err)
 	for key, got := range before {
 		of := decode[origin]([]byte(key))
 		v.compare("times", of, reflect.ValueOf(of.time()), reflect.ValueOf(got))
 	}
 	must(times.Put(ctx, "times", map[string]time.Time{text(o): o.time()}))
+	v.shared = true
 
 	period := time.Now().Unix() / 2
 	key := strconv.FormatInt(period, 10)
@@ -139,26 +153,32 @@ func (v *valueLoad) share(ctx context.Context) {
 
 // handle leaves a checkpoint to a second attempt.
 func (v *valueLoad) handle(_ context.Context, t *wq.Task[specimen]) error {
-	v.receive("payload", t.Payload)
+	seed := t.Payload.Doc.Origin.Seed
+	if t.OrderKey == "" {
+		v.receive("payload", t.Payload)
+	} else {
+		v.receive("outbox", t.Payload)
+	}
 
 	var saved specimen
 	found, err := t.Resume(&saved)
 	exitOnError(err)
 	if !found {
-		return errors.Join(t.Checkpoint(newOrigin().specimen()), wq.RetryAfter(rand.N(time.Second), errors.New("halfway")))
+		return errors.Join(t.Checkpoint(v.origin(seed+1).specimen()), wq.RetryAfter(rand.N(time.Second), errors.New("halfway")))
 	}
+	requireSeed("checkpoint", saved.Doc.Origin, seed+1)
 	v.receive("checkpoint", saved)
-	return t.SetResult(newOrigin().specimen())
+	return t.SetResult(v.origin(seed + 2).specimen())
 }
 
 func (v *valueLoad) handleDocument(_ context.Context, t *wq.Task[document]) error {
 	v.receiveDocument("json-to-go", t.Payload)
-	return t.SetResult(api.JSON[document]{Value: newOrigin().document()})
+	return t.SetResult(api.JSON[document]{Value: v.origin(t.Payload.Origin.Seed + 2).document()})
 }
 
 func (v *valueLoad) step(_ context.Context, _ saga.Call, s *specimen) error {
 	v.receive("saga", *s)
-	*s = newOrigin().specimen()
+	*s = v.origin(s.Doc.Origin.Seed + 1).specimen()
 	return nil
 }
 
@@ -174,36 +194,62 @@ func (v *valueLoad) finishThroughAPI(ctx context.Context) bool {
 
 	task, ok := callAPI(ctx, v.api, "ReserveTask", map[string]any{"session": session, "queue": toAPIName, "waitMs": 200})["task"].(map[string]any)
 	if ok {
-		v.receiveDocument("go-to-json", decode[document](fmt.Append(nil, task["payloadJson"])))
-		callAPI(ctx, v.api, "FinishTask", map[string]any{"reservation": task["reservation"], "resultJson": text(newOrigin().document())})
+		d := parseDocument(fmt.Sprint(task["payloadJson"]))
+		v.receiveDocument("go-to-json", d)
+		callAPI(ctx, v.api, "FinishTask", map[string]any{"reservation": task["reservation"], "resultJson": text(v.origin(d.Origin.Seed + 2).document())})
 	}
 	return ok
 }
 
-// audit waits for the work that send has named, and reads its results.
+// readResults waits for the work that send has named.
+func (v *valueLoad) readResults(ctx context.Context, names string) {
+	name := strings.Split(names, ",")
+	seed := must(strconv.ParseInt(name[3], 10, 64)) + 2
+
+	var s specimen
+	exitOnError(must(v.tasks.Wait(ctx, wq.TaskID(name[0]))).Into(&s))
+	requireSeed("result", s.Doc.Origin, seed)
+	v.receive("result", s)
+
+	run := must(v.runs.Wait(ctx, name[3]))
+	expectEqual("status of a run", run.Status, saga.Done)
+	requireSeed("final state", run.State.Doc.Origin, seed)
+	v.receive("saga", run.State)
+
+	answer := callAPI(ctx, v.api, "WaitTask", map[string]any{"queue": fromAPIName, "id": name[2], "waitMs": 30_000})
+	expectEqual("state of a task", fmt.Sprint(answer["state"]), "done")
+	shown := parseDocument(fmt.Sprint(answer["resultJson"]))
+	requireSeed("result for the API", shown.Origin, seed)
+	v.receiveDocument("go-to-json", shown)
+
+	var d api.JSON[document]
+	exitOnError(must(v.toAPI.Wait(ctx, wq.TaskID(name[1]))).Into(&d))
+	requireSeed("result from the API", d.Value.Origin, seed)
+	v.receiveDocument("json-to-go", d.Value)
+}
+
+// requireSeed fails if a value is whole, but not the one that was expected.
+func requireSeed(what string, got origin, want int64) {
+	if got.Seed != want {
+		exitOnError(fmt.Errorf("the %s has the seed %d instead of %d", what, got.Seed, want))
+	}
+}
+
+func parseDocument(text string) (d document) {
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	exitOnError(decoder.Decode(&d))
+	return d
+}
+
+// audit finishes the work that this node has sent, and reads all its results.
 func (v *valueLoad) audit(ctx context.Context, sent []string) {
 	eventually("the tasks of the API", func() bool {
 		s := must(v.toAPI.Stats(ctx))
 		return !v.finishThroughAPI(ctx) && s.Ready+s.Running == 0
 	})
 
-	concurrently(sent, func(names string) {
-		name := strings.Split(names, ",")
-		var s specimen
-		check(must(v.tasks.Wait(ctx, wq.TaskID(name[0]))).Into(&s))
-		v.receive("result", s)
-
-		var d api.JSON[document]
-		check(must(v.toAPI.Wait(ctx, wq.TaskID(name[1]))).Into(&d))
-		v.receiveDocument("result", d.Value)
-
-		answer := callAPI(ctx, v.api, "WaitTask", map[string]any{"queue": fromAPIName, "id": name[2], "waitMs": 30_000})
-		v.receiveDocument("result", decode[document](fmt.Append(nil, answer["resultJson"])))
-
-		run := must(v.runs.Wait(ctx, name[3]))
-		expectEqual("status of a run", run.Status, saga.Done)
-		v.receive("result", run.State)
-	})
+	concurrently(sent, func(names string) { v.readResults(ctx, names) })
 
 	check(v.box.Flush(ctx))
 	expectEqual("parked rows", len(collect(v.box.Parked(ctx))), 0)

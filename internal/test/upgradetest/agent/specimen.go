@@ -17,6 +17,7 @@ import (
 type origin struct {
 	Seed  int64 `json:"seed"`
 	Level int   `json:"level"` // of the writer's build
+	Exact bool  `json:"exact"` // the writer has seen cluster version 9
 }
 
 // euros is stored in cents, and is a decimal number in JSON.
@@ -97,9 +98,9 @@ func (o origin) specimen() specimen {
 }
 
 // difference returns the path of a part in which got differs from what was sent, or "". It allows what build level 8
-// does to a value: a time arrives in the reader's zone, an integer in an any in the smallest type that holds it, and
-// an embedded nil pointer as a struct of zeros.
-func difference(sent, got reflect.Value) string {
+// does to a value: an integer in an any arrives in the smallest type that holds it. Unless the origin is exact, a time
+// may also arrive in the reader's zone, and an embedded nil pointer as a struct of zeros.
+func (o origin) difference(sent, got reflect.Value) string {
 	if sent.Kind() == reflect.Interface {
 		sent, got = sent.Elem(), got.Elem()
 		if sent.IsValid() && got.IsValid() && sent.CanInt() && (got.CanInt() || got.CanUint()) && newestVersion < 9 {
@@ -113,31 +114,31 @@ func difference(sent, got reflect.Value) string {
 	switch was := sent.Interface().(type) {
 	case time.Time:
 		is, _ := reflect.TypeAssert[time.Time](got)
-		sameZone := is.Format("-07:00") == was.Format("-07:00") || is.Location() == time.Local
+		sameZone := is.Format("-07:00") == was.Format("-07:00") || (!o.Exact && is.Location() == time.Local)
 		return differenceIf(!is.Equal(was) || !sameZone, sent, got)
 	case *Sender:
-		if was == nil && !got.IsNil() {
+		if was == nil && !got.IsNil() && !o.Exact {
 			sent = reflect.ValueOf(&Sender{})
 		}
 	case *big.Int, netip.Addr:
 		return differenceIf(fmt.Sprint(was) != fmt.Sprint(got), sent, got)
 	}
-	return differenceOfParts(sent, got)
+	return o.differenceOfParts(sent, got)
 }
 
-func differenceOfParts(sent, got reflect.Value) string {
+func (o origin) differenceOfParts(sent, got reflect.Value) string {
 	switch kind := sent.Kind(); {
 	case kind == reflect.Pointer:
-		return difference(sent.Elem(), got.Elem())
+		return o.difference(sent.Elem(), got.Elem())
 	case kind == reflect.Struct:
 		for field, value := range sent.Fields() {
-			if d := difference(value, got.FieldByIndex(field.Index)); d != "" {
+			if d := o.difference(value, got.FieldByIndex(field.Index)); d != "" {
 				return "." + field.Name + d
 			}
 		}
 	case kind == reflect.Slice && sent.Len() == got.Len():
 		for i := range sent.Len() {
-			if d := difference(sent.Index(i), got.Index(i)); d != "" {
+			if d := o.difference(sent.Index(i), got.Index(i)); d != "" {
 				return fmt.Sprintf("[%d]%s", i, d)
 			}
 		}
@@ -146,7 +147,7 @@ func differenceOfParts(sent, got reflect.Value) string {
 			if !got.MapIndex(key).IsValid() {
 				return fmt.Sprintf("[%v] is missing", key)
 			}
-			if d := difference(value, got.MapIndex(key)); d != "" {
+			if d := o.difference(value, got.MapIndex(key)); d != "" {
 				return fmt.Sprintf("[%v]%s", key, d)
 			}
 		}
