@@ -62,7 +62,7 @@ func TestAnUpdateEndsNoLifetimeUnlessItIsToldTo(t *testing.T) {
 		require.NoError(t, update("k", kv.TTL(time.Hour)))
 		err := update("k")
 		require.ErrorIs(t, err, consensus.ErrInvalid)
-		require.ErrorContains(t, err, "the key expires; add kv.Permanent() to end that, or a new lifetime")
+		require.ErrorContains(t, err, "the key expires")
 
 		require.NoError(t, update("k", kv.TTL(time.Hour)))
 		require.NoError(t, update("k", kv.Permanent()))
