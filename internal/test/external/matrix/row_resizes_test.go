@@ -37,9 +37,8 @@ func useResizes(name string) program {
 				return cmp.Or(err, want(info.Permits == 4, "%+v", info))
 			})
 			h, err := pool.TryAcquire(ctx, 1)
-			mismatch := errors.As(err, new(*lock.MismatchError))
-			c.check("old-handles", !mismatch, "%v", err)
-			if mismatch {
+			if errors.As(err, new(*lock.MismatchError)) {
+				c.check("old-handles", false, "%v", err)
 				return nil
 			}
 			if err != nil {

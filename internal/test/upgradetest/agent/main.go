@@ -157,11 +157,8 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 		}
 		return "null", n.Admin().Restore(ctx, bytes.NewReader(backup))
 
-	case "load": // JOURNAL PAUSE [values]
+	case "load": // JOURNAL PAUSE
 		a.load = newLoad(n, arg)
-		if slices.Contains(args, "values") {
-			addValues(a.load)
-		}
 		a.load.start(must(time.ParseDuration(args[1])))
 		return "null", nil
 
