@@ -49,3 +49,27 @@ func TestOneKeyIsWatchedButCallsOfNewerVersionsAreRefused(t *testing.T) {
 		require.Equal(t, []string{"Delete k= true"}, seen)
 	})
 }
+
+func TestAnUpdateEndsNoLifetimeUnlessItIsToldTo(t *testing.T) {
+	testsize.Medium(t)
+	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
+		ctx, counts := r.within(time.Minute), kv.MapOf[int](r.dial("alice").KV("alice/"))
+		update := func(key string, opts ...kv.PutOption) error {
+			_, err := counts.Update(ctx, key, func(n *int) error { *n++; return nil }, opts...)
+			return err
+		}
+
+		require.NoError(t, update("k", kv.TTL(time.Hour)))
+		err := update("k")
+		require.ErrorIs(t, err, consensus.ErrInvalid)
+		require.ErrorContains(t, err, "the key expires")
+
+		require.NoError(t, update("k", kv.TTL(time.Hour)))
+		require.NoError(t, update("k", kv.Permanent()))
+		require.NoError(t, update("k"))
+		require.NoError(t, update("new"))
+		n, _, err := counts.Get(ctx, "k")
+		require.NoError(t, err)
+		require.Equal(t, 4, n)
+	})
+}

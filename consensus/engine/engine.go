@@ -303,7 +303,7 @@ func (e *Engine) fail(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.err == nil {
-		e.err = voter.ExplainPanic(e.cfg.Logger, err)
+		e.err = voter.ExplainPanic(e.cfg.Logger, err, e.cfg.Dir != "")
 	}
 	if e.err == nil {
 		e.err = voter.AsDamaged(err)

@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -160,6 +161,9 @@ func (s *script) change(e *command.Event) string {
 	text := string(c.Entry.Value)
 	if c.HadPrev {
 		text += " was " + keyText(&c.Prev)
+	}
+	if c.Expiry.Due != 0 {
+		text += fmt.Sprint(" until ", time.Duration(c.Expiry.Due))
 	}
 	if c.Expired {
 		text += " expired"

@@ -12,11 +12,12 @@ import (
 )
 
 func init() {
-	// take name key n of=tokens/span/burst, with lease=5s unused=1 want=4
+	// take name key n of=tokens/span/burst, with lease=5s unused=1 want=4 policy=follow
 	verbs["take"] = func(s *script, a args) (command.Op, command.Message) {
 		return command.OpTake, &command.Take{
 			Name: a.word(0), Key: a.word(1), N: a.number(a.word(2)), Limit: a.limit(a.option("of", "10/1s/10")),
 			Lease: a.duration("lease"), Unused: a.number(a.option("unused", "0")), Want: a.number(a.option("want", "0")),
+			Policy: map[string]command.LimitPolicy{"follow": command.LimitFollow}[a.option("policy", "")],
 		}
 	}
 	verbs["limit"] = func(s *script, a args) (command.Op, command.Message) {
@@ -30,7 +31,11 @@ func init() {
 		}
 		var b command.Taken
 		require.NoError(s.t, command.Decode(r.Body, &b))
-		return fmt.Sprintf("leased %d left %d", b.Leased, b.Left)
+		text := fmt.Sprintf("leased %d left %d", b.Leased, b.Left)
+		if b.Replaced != (command.Limit{}) {
+			text += fmt.Sprintf(" in place of %d/%v/%d", b.Replaced.Tokens, time.Duration(b.Replaced.Span), b.Replaced.Burst)
+		}
+		return text
 	}
 	queries["buckets"] = func(s *script, _ args) {
 		var all command.LimiterList

@@ -241,6 +241,9 @@ func (s *script) assignment(b []byte) string {
 			text += " cleared"
 		}
 		text += allowanceText(&x.Own)
+		if x.Declared != (command.Allowance{}) {
+			text += fmt.Sprintf(" of its queue %d attempts, %v", x.Declared.Attempts, time.Duration(x.Declared.Timeout))
+		}
 	}
 	return text
 }

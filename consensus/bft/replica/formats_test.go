@@ -132,7 +132,7 @@ func TestWriteGoldenDirectories(t *testing.T) {
 // Two replicas start from their checkpoints. The other two have none, so they must execute every
 // block again and reach the recorded hash. No call succeeds unless three agree.
 func TestReleasedDirectoriesOpenAndReplay(t *testing.T) {
-	for file, rules := range map[string]uint64{"v1.zip": 1, "v2.zip": 2} {
+	for file, rules := range map[string]uint64{"v1.zip": 1, "v2.zip": 2, "v3.zip": 3} {
 		t.Run(file, func(t *testing.T) {
 			netns.Run(t, func(t *testing.T) {
 				archive, err := zip.OpenReader(filepath.Join("testdata/formats", file))

@@ -19,13 +19,16 @@ const queryPanicInterval = time.Minute
 
 // ExplainPanic returns nil unless a panic of the state machine has caused err. Otherwise it logs that
 // the replica has stopped, and returns an error that says what to do.
-func ExplainPanic(log *slog.Logger, err error) error {
+func ExplainPanic(log *slog.Logger, err error, hasDir bool) error {
 	bug, ok := errors.AsType[*machine.PanicError](err)
 	if !ok {
 		return nil
 	}
 	advice := "keep the data directory, and report the bug with the stack from the log"
-	if bug.Index != 0 {
+	switch {
+	case !hasDir:
+		advice = "report the bug with the stack from the log, and read docs/operate/without-disks.md#when-all-replicas-fail before you restart all nodes"
+	case bug.Index != 0:
 		advice = "a restart will not help, because it applies that entry again; " + advice +
 			"; then start a build that fixes it, or see node.Recover, which saves everything before that entry"
 	}

@@ -14,7 +14,8 @@
 //   - Other interfaces: Routes, JSON fields, events, metrics, commands, flags and variables remain. The protobuf
 //     schema, a policy's verdicts and sample answers of the API stay the same.
 //   - Rolling upgrade: Nodes are upgraded under load, rolled back, upgraded again and finalized. No call fails or is
-//     lost, and replicas have equal hashes. The slow tests add crashes, and a cluster that has held its version.
+//     lost, and replicas have equal hashes. The slow tests add crashes, a cluster that has held its version, and
+//     every kind of value in payloads, results, checkpoints, maps, sagas, outbox rows and the API.
 //
 // Of every release:
 //

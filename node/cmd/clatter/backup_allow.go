@@ -27,7 +27,7 @@ have writes that the backup lacks, and return as a second cluster.`,
 			if err != nil {
 				return err
 			}
-			if err := a.confirm(cmd.Context(), "Declare that the earlier cluster will never start again, and restore its newest backup"); err != nil {
+			if err := a.confirm(cmd.Context(), "Declare that the earlier cluster will never start again, and continue from its newest backup, or empty if it saved none"); err != nil {
 				return err
 			}
 
@@ -42,7 +42,7 @@ have writes that the backup lacks, and return as a second cluster.`,
 			if err := n.Ready(restoring); err != nil {
 				return fmt.Errorf("the restore is allowed, but has not finished: %w", err)
 			}
-			return a.printLine(map[string]string{"action": "allow-restore"}, "the cluster has restored its backup store")
+			return a.printLine(map[string]string{"action": "allow-restore"}, "the cluster serves calls; its log says which backup it has restored, if any")
 		},
 	}
 }

@@ -73,6 +73,13 @@ func summarize(s *doctor.Survey, cluster string) *clusterStatus {
 		ClusterVersion: s.Raft.ClusterVersion, MembersAlive: up, MembersFailed: len(s.Members) - up, State: s.State,
 		Superseded: s.Raft.Superseded,
 	}
+
+	// The leader's count still includes a voter that has just stopped.
+	if down := len(status.VotersDown); down > 0 {
+		spare := (len(status.Voters)-1)/2 - down
+		status.Tolerates = min(status.Tolerates, max(0, spare))
+	}
+
 	switch {
 	case s.NoQuorum != nil:
 		status.Health = healthNoQuorum

@@ -129,6 +129,9 @@ func (a *Archiver) Reserve(total time.Duration) time.Duration {
 	return max(2*min(a.known().saveTime, total/3), 0)
 }
 
+// NeedsFinalBackup reports whether the last writes outlive a stop of all nodes only through the final backup. a may be nil.
+func (a *Archiver) NeedsFinalBackup() bool { return a != nil && a.cfg.Store != nil && !a.cfg.Durable }
+
 // tooSlow reports whether Reserve cannot allow twice the time of a backup.
 func (a *Archiver) tooSlow(took time.Duration) bool {
 	return !a.cfg.Durable && took > a.cfg.LeaveTimeout/3

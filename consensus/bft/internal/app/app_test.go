@@ -113,7 +113,7 @@ func TestTheVersionsArePinnedInTheCheckpoint(t *testing.T) {
 		newer := slices.Clone(checkpoint)
 		newer[len(magic)+i] += NewestRules
 		_, err := FromCheckpoint(newer, sha256.Sum256(newer))
-		require.ErrorContains(t, err, "but this build has rules up to 2 and version 2")
+		require.ErrorContains(t, err, "but this build has rules up to 3 and version 2")
 	}
 }
 

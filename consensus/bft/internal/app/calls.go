@@ -124,6 +124,9 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 	if res.Code == command.Busy {
 		return wire.Answer{Verdict: wire.Again} // every block continues the cleanup that it waits for
 	}
+	if q.Kind == command.QueryKey && res.Code == command.OK && a.rules >= ThirdRules {
+		res.N |= a.machine.ExpiryMark(q.Name)
+	}
 	return wire.Answer{Result: res}
 }
 

@@ -13,9 +13,11 @@ const (
 	FirstRules = 1
 	// SecondRules let one block advance time by several steps, and make members take turns.
 	SecondRules = 2
+	// ThirdRules say in the answer to a read whether the key has a lifetime.
+	ThirdRules = 3
 
 	// NewestRules are the highest that this build can follow.
-	NewestRules = SecondRules
+	NewestRules = ThirdRules
 )
 
 // Rules returns the rules in force.

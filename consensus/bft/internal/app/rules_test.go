@@ -55,3 +55,17 @@ func TestASpanNeverCoversTimeBeforeACommand(t *testing.T) {
 	require.EqualValues(t, 26, r.step)
 	require.Len(t, r.sessions, 2, "votes behind a command are counted before it")
 }
+
+func TestOnlyTheThirdRulesSayThatAKeyExpires(t *testing.T) {
+	for rules, want := range map[uint64]uint64{SecondRules: 0, ThirdRules: command.KeyExpires} {
+		r := newRig(t)
+		r.rules = rules
+		txn := put("alice/k", 1)
+		txn.Ops[0].TTL = 1e9
+		r.login("alice").must(command.OpTxn, txn)
+
+		res := r.ask("alice", queryCall(command.Query{Kind: command.QueryKey, Name: "alice/k"})).Result
+		require.Equal(t, command.OK, res.Code)
+		require.Equal(t, want, res.N)
+	}
+}

@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"time"
 
@@ -52,6 +53,10 @@ func init() {
 			c.closeAll()
 			for _, h := range c.home() {
 				h.disk = vfs.NewMem()
+			}
+			if c.backupDir != "" { // the runbook moves the old cluster's folder out of the store first
+				c.must(os.RemoveAll(c.backupDir))
+				c.must(os.Mkdir(c.backupDir, 0o700))
 			}
 			c.start(c.core)
 			c.must(c.admin().Restore(c.ctx(), &backup))

@@ -37,8 +37,9 @@ func useResizes(name string) program {
 				return cmp.Or(err, want(info.Permits == 4, "%+v", info))
 			})
 			h, err := pool.TryAcquire(ctx, 1)
-			if errors.As(err, new(*lock.MismatchError)) {
-				c.check("old-handles", false, "%v", err)
+			mismatch := errors.As(err, new(*lock.MismatchError))
+			c.check("old-handles", !mismatch, "%v", err)
+			if mismatch {
 				return nil
 			}
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/clatter-go/clatter/node"
 	wq "github.com/clatter-go/clatter/workqueue"
 )
 
@@ -14,6 +15,8 @@ func init() {
 	features = append(features,
 		feature{name: "limits of keys", since: 9, fill: fillKeyLimits, read: readKeyLimits, use: useKeyLimits},
 		feature{name: "redriven order key", since: 9, fill: fillRedriven, use: useRedriven},
+		feature{name: "limits on time", since: 9, fill: fillTimeLimits, read: readTimeLimits},
+		feature{name: "attempts of a queue", since: 9, fill: fillAttempts, read: readAttempts, use: useAttempts},
 	)
 }
 
@@ -78,4 +81,45 @@ func fillRedriven(d *dataset) {
 
 func useRedriven(d *dataset) {
 	finishTasks(d, queue(d, "redriven", wq.Config{}), "first", "second", "third")
+}
+
+var timeLimits = map[node.Limit]int64{node.LimitErasureSeconds: 200_000, node.LimitOnceKeySeconds: 3599}
+
+func fillTimeLimits(d *dataset) {
+	for name, seconds := range timeLimits {
+		check(d.Admin().SetLimit(d.ctx, name, seconds))
+	}
+}
+
+func readTimeLimits(d *dataset) {
+	got := map[node.Limit]int64{}
+	for _, l := range must(d.Admin().Limits(d.ctx)) {
+		if timeLimits[l.Name] != 0 {
+			got[l.Name] = l.Max
+		}
+	}
+	expectEqual("limits on time", got, timeLimits)
+}
+
+func oneAttempt(d *dataset) *wq.Queue[string] {
+	return queue(d, "one attempt", wq.Config{MaxAttempts: 1, Timeout: late, MaxReady: 1})
+}
+
+// fillAttempts stores a queue's attempts and timeout, and a dead task that fills the queue.
+func fillAttempts(d *dataset) {
+	q := oneAttempt(d)
+	must(q.Submit(d.ctx, "dead"))
+	check(must(q.Reserve(d.ctx, late)).Nack(d.ctx, errors.New("hopeless")))
+}
+
+func readAttempts(d *dataset) {
+	s := must(oneAttempt(d).Stats(d.ctx))
+	expectEqual("dead tasks", s.Dead, 1)
+	if d.filling { // the attempts end with the session that has set them
+		expectEqual("attempts", s.Settings.MaxAttempts, 1)
+	}
+}
+
+func useAttempts(d *dataset) {
+	expectError("submit beside a dead task", errorOf(oneAttempt(d).Submit(d.ctx, "too many")), wq.ErrFull)
 }

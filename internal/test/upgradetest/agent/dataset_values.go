@@ -3,6 +3,8 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -113,12 +115,17 @@ func useValues(d *dataset) {
 func apiOf(d *dataset) func(method string, request map[string]any) map[string]any {
 	handler := must(api.New(d.Node, api.Config{}))
 	return func(method string, request map[string]any) map[string]any {
-		req := httptest.NewRequestWithContext(d.ctx, http.MethodPost, "http://localhost"+api.Path+method, strings.NewReader(string(must(json.Marshal(request)))))
-		req.RemoteAddr = "127.0.0.1:1"
-		req.Header.Set("Content-Type", "application/json")
-		answer := httptest.NewRecorder()
-		handler.ServeHTTP(answer, req)
-		expect(answer.Code == http.StatusOK, "%s: %d: %s", method, answer.Code, answer.Body)
-		return decode[map[string]any](answer.Body.Bytes())
+		return callAPI(d.ctx, handler, method, request)
 	}
+}
+
+func callAPI(ctx context.Context, handler http.Handler, method string, request map[string]any) map[string]any {
+	req := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://localhost"+api.Path+method, bytes.NewReader(must(json.Marshal(request))))
+	req.RemoteAddr = "127.0.0.1:1"
+	req.Header.Set("Content-Type", "application/json")
+
+	answer := httptest.NewRecorder()
+	handler.ServeHTTP(answer, req)
+	expect(answer.Code == http.StatusOK, "%s: %d: %s", method, answer.Code, answer.Body)
+	return decode[map[string]any](answer.Body.Bytes())
 }

@@ -31,6 +31,9 @@ type load struct {
 	id                string // differs between the runs of a node
 	durable, volatile *wq.Queue[string]
 
+	calls  map[string]func(*load, context.Context, string) (string, error)
+	audits map[string]func(context.Context, []string) // by kind of call; each gets the results of this node's calls
+
 	added    atomic.Int64 // the acknowledged increments of the counter "rounds"
 	stopping atomic.Bool
 	callers  sync.WaitGroup
@@ -42,10 +45,14 @@ var calls = map[string]func(*load, context.Context, string) (string, error){
 	"task": (*load).submit, "reserve": (*load).reserve, "volatile": (*load).submitVolatile,
 }
 
+// addValues adds the calls of a valueLoad. It is nil below build level 8.
+var addValues func(*load)
+
 // newLoad starts the node's workers, which run until the process ends.
 func newLoad(n *node.Node, journal string) *load {
 	l := &load{
 		n: n, journal: openForAppend(journal), id: fmt.Sprint(n.Name(), "-", time.Now().UnixNano()),
+		calls: maps.Clone(calls), audits: map[string]func(context.Context, []string){},
 		durable:  must(wq.Open[string](n, "load", wq.Config{})),
 		volatile: must(wq.Open[string](n, "stolen", wq.Config{Mode: wq.Volatile})),
 	}
@@ -69,7 +76,7 @@ func openForAppend(path string) *os.File {
 
 // start repeats each kind of call until stop is called.
 func (l *load) start(pause time.Duration) {
-	for kind, call := range calls {
+	for kind, call := range l.calls {
 		l.callers.Go(func() {
 			for i := 0; !l.stopping.Load(); i++ {
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -214,7 +221,7 @@ func (l *load) audit(ctx context.Context, restored bool) {
 		}
 	}
 
-	payloads := map[wq.TaskID]string{}
+	payloads, own := map[wq.TaskID]string{}, map[string][]string{}
 	sums, total, attempts := map[string]bool{}, must(l.n.Counter("rounds").Get(ctx)), int64(0)
 	for line := range strings.Lines(string(must(os.ReadFile(l.journal.Name())))) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), " ")
@@ -239,7 +246,14 @@ func (l *load) audit(ctx context.Context, restored bool) {
 				expect(payloads[wq.TaskID(result)] == "", "two submits returned task %s", result)
 				payloads[wq.TaskID(result)] = id
 			}
+		default:
+			if strings.HasPrefix(id, l.n.Name()+"-") && result != "" {
+				own[kind] = append(own[kind], result)
+			}
 		}
+	}
+	for kind, audit := range l.audits {
+		audit(ctx, own[kind])
 	}
 
 	// On a slow host there are more tasks and each read takes longer. Reading them one at a time

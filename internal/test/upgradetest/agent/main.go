@@ -157,8 +157,11 @@ func (a *agent) answer(ctx context.Context, command string, args []string) (stri
 		}
 		return "null", n.Admin().Restore(ctx, bytes.NewReader(backup))
 
-	case "load": // JOURNAL PAUSE
+	case "load": // JOURNAL PAUSE [values]
 		a.load = newLoad(n, arg)
+		if slices.Contains(args, "values") {
+			addValues(a.load)
+		}
 		a.load.start(must(time.ParseDuration(args[1])))
 		return "null", nil
 

@@ -11,3 +11,8 @@ import (
 func (d *dataset) send(cmd command.Cmd) (command.Result, error) {
 	return hidden.Of(d.Node).Client.Do(d.ctx, cmd, nil)
 }
+
+// query asks the cluster what no public call asks.
+func (d *dataset) query(q command.Query) (command.Result, error) {
+	return hidden.Of(d.Node).Client.Query(d.ctx, &q)
+}

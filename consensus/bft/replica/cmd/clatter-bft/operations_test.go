@@ -40,7 +40,7 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 		for i := range 3 {
 			running = append(running, spawn(t, dir, "charter", fmt.Sprint("r", i+1), append(flags, "--new", "--http", fmt.Sprint(host, ":", 32100+i))...))
 		}
-		awaitPage("/metrics", http.StatusOK, "\nclatter_bft_rules 2\n")
+		awaitPage("/metrics", http.StatusOK, "\nclatter_bft_rules 3\n")
 		awaitPage("/readyz", http.StatusOK, "ok")
 		require.Eventually(t, func() bool { code, _, _ := typed(t, dir, status); return code == 0 }, patience, 20*time.Millisecond)
 		return running
@@ -56,7 +56,7 @@ func TestAnOperatorSeesAnOutageAndRestartsFromAnExport(t *testing.T) {
 	awaitPage("/livez", http.StatusOK, "ok")
 	code, out, _ := typed(t, dir, status)
 	require.Equal(t, 1, code)
-	require.Regexp(t, `r1 .* 2 of 2 +only 1 of 4.*\nr2 .*refused`, out)
+	require.Regexp(t, `r1 .* 3 of 3 +only 1 of 4.*\nr2 .*refused`, out)
 	code, _, _ = typed(t, dir, status+" --print-charter")
 	require.Equal(t, 1, code, "one replica cannot confirm a charter")
 

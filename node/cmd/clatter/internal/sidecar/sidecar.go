@@ -71,9 +71,11 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 	}
 
 	// An empty value, as from an unset shell variable, must not silently turn authentication off.
-	_, set := os.LookupEnv(setting.Prefix + "API_TOKEN_FILE")
-	if (set || f.flags.Changed("api-token-file")) && f.config.TokenFile == "" {
+	if f.given("api-token-file") && f.config.TokenFile == "" {
 		return nil, errors.New("--api-token-file or CLATTER_API_TOKEN_FILE is empty: give a file, or leave it out")
+	}
+	if f.given("api-tls-ca") && f.tls.CA == "" && f.config.TokenFile == "" {
+		return nil, errors.New("--api-tls-ca or CLATTER_API_TLS_CA is empty: give a file, or leave it out")
 	}
 	if err := s.load(f); err != nil {
 		return nil, err
@@ -99,6 +101,12 @@ func (f *Flags) Listen(hasPolicy bool) (*Server, error) {
 		return nil, fmt.Errorf("--api: %w", err)
 	}
 	return s, nil
+}
+
+// given reports whether a flag or its variable is set, even to nothing.
+func (f *Flags) given(flag string) bool {
+	_, set := os.LookupEnv(setting.Variable(flag))
+	return set || f.flags.Changed(flag)
 }
 
 func (s *Server) load(f *Flags) (err error) {

@@ -1,6 +1,8 @@
 package sidecar
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -25,4 +27,27 @@ func TestAgentRefusesUnsafeAPIFlagsBeforeItListens(t *testing.T) {
 		_, err := f.Listen(true)
 		require.ErrorContains(t, err, want, args)
 	}
+}
+
+func TestAnEmptyAuthorityDoesNotAdmitAnonymousCallers(t *testing.T) {
+	listen := func(args ...string) error {
+		var f Flags
+		f.Add(pflag.NewFlagSet("agent", pflag.ContinueOnError))
+		require.NoError(t, f.flags.Parse(args))
+		s, err := f.Listen(false)
+		if err == nil {
+			s.Close()
+		}
+		return err
+	}
+	require.NoError(t, listen("--api=127.0.0.1:0"))
+	require.ErrorContains(t, listen("--api=127.0.0.1:0", "--api-tls-ca="), "CLATTER_API_TLS_CA is empty")
+
+	t.Setenv("CLATTER_API_TLS_CA", "")
+	require.ErrorContains(t, listen("--api=127.0.0.1:0"), "CLATTER_API_TLS_CA is empty")
+	require.NoError(t, listen(), "there is no API")
+
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	require.NoError(t, os.WriteFile(tokens, []byte("# nobody yet\n"), 0o600))
+	require.NoError(t, listen("--api=127.0.0.1:0", "--api-token-file="+tokens), "the tokens authenticate")
 }
