@@ -99,6 +99,13 @@ race_packages() { tested_packages | grep -vE "$sequential"; }
 race_flags='-race -gcflags=.../edwards25519/...=-race=false -gcflags=.../curve25519-voi/...=-race=false'
 export race_flags
 
+# need_race_detector prepares the shell for race_flags. Uninstrumented code would otherwise call allocators that
+# do not inform the detector, which then reports a race with the previous object at the same address.
+need_race_detector() {
+	need_gcc
+	export GOEXPERIMENT=nosizespecializedmalloc
+}
+
 # race PACKAGE [FLAG]... tests one package under the race detector. A package that uses synctest
 # gets one processor: with two, the detector crashes on a bubble's timers (golang/go#78156).
 # The two skipped tests would take many minutes, and smaller transfers run the same code.
