@@ -27,4 +27,5 @@ def setting(heading: str) -> str:
 
 def reasons(heading: str) -> list[str]:
     """Returns the logged reasons for which the table at POINTER leads to a section."""
-    return re.findall(rf"^\| `(.*?)`.*\[{heading}\]", section("When no pod is ready"), re.MULTILINE)
+    cells = re.findall(rf"^\|(.*?)\|.*\[{heading}\]", section("When no pod is ready"), re.MULTILINE)
+    return [reason for cell in cells for reason in re.findall(r"`(.*?)`", cell)]
