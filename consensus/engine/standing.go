@@ -93,6 +93,7 @@ func (e *Engine) standing() forming.Standing {
 		s.Lineage.Claimed = false
 	}
 	s.Leaderless = e.rivalry.leaderless(led)
+	s.Obstructs = e.cfg.NonVoter && !led && e.isListedOrphan(s.Group.Cluster)
 	if beaten := e.rivalry.beaten.Load(); beaten != nil {
 		s.Yielded = *beaten
 	}
@@ -103,6 +104,16 @@ func (e *Engine) standing() forming.Standing {
 		s.MayVote = s.MayVote && s.Superseded // a node that stops alone speaks for no group
 	}
 	return s
+}
+
+// isListedOrphan reports whether the seeds name this node, and no running peer of its cluster may vote.
+func (e *Engine) isListedOrphan(cluster uint64) bool {
+	if !slices.Contains(e.cfg.Roster.Seeds(), e.cfg.Transport.Self().Addr) {
+		return false
+	}
+	return !slices.ContainsFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
+		return p.Cluster == cluster && !p.NonVoter && !p.Dead
+	})
 }
 
 // introduction is the standing for a node that may be of another group.

@@ -237,6 +237,7 @@ func (v *Voter) publish() {
 	l := &v.loop
 	now := &view{leader: l.lead, term: l.rep.Term(), elected: l.role == raft.StateLeader}
 	now.leaderSilent = !now.elected && l.silent >= 2*v.pace.Election+v.ticksIn(v.allowance(0))
+	now.leaderLate = !now.elected && l.silent >= v.pace.Election
 	now.queued = len(l.queued[replica.Writes]) + len(l.queued[replica.Bulk])
 	v.followers(now)
 	v.view.Store(now)

@@ -40,6 +40,10 @@ func (v *Voter) LeaderStatus(linked bool) (term uint64, leader string, lags map[
 // LeaderStatus takes up to two election timeouts to drop one that has crashed.
 func (v *Voter) AnswersPromptly(id uint64) bool { return v.view.Load().group[id].prompt }
 
+// LeaderIsLate reports, at a follower, whether nothing has come from a leader for an election timeout.
+// LeaderStatus takes up to two election timeouts to drop one that has crashed.
+func (v *Voter) LeaderIsLate() bool { return v.view.Load().leaderLate }
+
 // QueuedWrites returns how many writes and task commands wait for room in the log, at the leader.
 func (v *Voter) QueuedWrites() int { return v.view.Load().queued }
 
