@@ -126,7 +126,7 @@ func (s *script) txn(a args) *command.Txn {
 			lock, token, _ := strings.Cut(rest, ":")
 			c.Guards = append(c.Guards, command.Guard{Space: command.SpaceLock, Name: lock, Hold: command.HoldRef{Session: s.sessions[who], Seq: a.number(seq)}, Token: command.Token(a.number(token))})
 		default:
-			require.True(s.t, option && name == "seq", "unknown word %q", w)
+			require.True(s.t, option && (name == "seq" || name == "once"), "unknown word %q", w)
 		}
 	}
 	return c

@@ -325,7 +325,7 @@ func (s *script) printResult(c command.Cmd, r command.Result) {
 	if r.N != 0 {
 		parts = append(parts, fmt.Sprintf("n %d", r.N))
 	}
-	if show := answers[c.Op]; show != nil && len(r.Body) > 0 && r.Code != command.Invalid && r.Code != command.Full {
+	if show := answers[c.Op]; show != nil && len(r.Body) > 0 && r.Code != command.Invalid && r.Code != command.Full && r.Code != command.KeysFull {
 		parts = append(parts, show(s, r))
 	} else if c.Op == command.OpKeepAlive {
 		parts = append(parts, s.states(r.Body))

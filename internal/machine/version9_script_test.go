@@ -22,6 +22,8 @@ func init() {
 	verbs["key"], answers[command.OpControlKey] = scriptControlKey, deletionText
 	verbs["store"], answers[command.OpPutCron] = scriptPutCron, func(*script, command.Result) string { return "" }
 	acts["ticks"], answers[command.OpTickCrons] = tickStoredCrons, refusalsText
+	acts["rewinds"] = rewindStoredCrons
+	verbs["control"], answers[command.OpControlCron] = scriptControlCron, answers[command.OpPutCron]
 
 	queries["erasure"] = func(s *script, _ args) {
 		e := s.m.Erasure()
@@ -37,10 +39,15 @@ func init() {
 }
 
 // scriptBatch reads transactions that are separated by "|". Each may have a once key, as named=KEY.
+// The word "denied" stands for one that the leader has not authorized.
 func scriptBatch(s *script, a args) (command.Op, command.Message) {
 	c := &command.Batch{}
 	for text := range strings.SplitSeq(strings.Join(a.words, " "), "|") {
 		one := args{s.t, strings.Fields(text)}
+		if one.has("denied") {
+			c.Parts = append(c.Parts, command.Part{Denied: true, Body: []byte("denied")})
+			continue
+		}
 		once := one.option("named", "")
 		one.words = slices.DeleteFunc(one.words, func(w string) bool { return strings.HasPrefix(w, "named=") })
 
@@ -127,6 +134,18 @@ func tickStoredCrons(s *script, _ string, a args) {
 	if a.has("twice") {
 		s.apply(cmd)
 	}
+}
+
+// rewindStoredCrons applies what a leader would propose after its wall clock was set back.
+func rewindStoredCrons(s *script, _ string, _ args) {
+	batch := timing.Rewind(s.m.CronsAhead(int64(s.clock+s.wallLead), timing.BatchTasks))
+	s.apply(command.Cmd{Op: command.OpTickCrons, Body: command.Encode(&batch)})
+}
+
+// scriptControlCron reads a queue, the name of a schedule and an action.
+func scriptControlCron(_ *script, a args) (command.Op, command.Message) {
+	actions := map[string]command.CronAction{"pause": command.CronPause, "resume": command.CronResume, "run": command.CronRun}
+	return command.OpControlCron, &command.ControlCron{Queue: a.word(0), Name: a.word(1), Action: actions[a.word(2)]}
 }
 
 func refusalsText(s *script, r command.Result) (text string) {
