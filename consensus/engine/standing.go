@@ -106,13 +106,21 @@ func (e *Engine) standing() forming.Standing {
 	return s
 }
 
-// isListedOrphan reports whether the seeds name this node, and no running peer of its cluster may vote.
+// isListedOrphan reports whether the seeds name this node, and no peer of its cluster that may vote is in reach or
+// silent at a listed address. A silent one may be behind a partition, and its address blocks a re-forming anyway.
 func (e *Engine) isListedOrphan(cluster uint64) bool {
-	if !slices.Contains(e.cfg.Roster.Seeds(), e.cfg.Transport.Self().Addr) {
+	seeds := e.cfg.Roster.Seeds()
+	if !slices.Contains(seeds, e.cfg.Transport.Self().Addr) {
 		return false
 	}
+
+	strangers := e.strangers()
 	return !slices.ContainsFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
-		return p.Cluster == cluster && !p.NonVoter && !p.Dead
+		if p.Cluster != cluster || p.NonVoter {
+			return false
+		}
+		replaced := slices.ContainsFunc(strangers, func(s config.Peer) bool { return s.Addr == p.Addr })
+		return !p.Dead || (slices.Contains(seeds, p.Addr) && !replaced)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // loneStandby starts three listed voters and one standby that Join does not list, and writes a value.
@@ -42,6 +43,25 @@ func TestALoneUnlistedReplicaCallsSeedsThatRestartAtOnce(t *testing.T) {
 				f.stop(sigkill, listed...)
 				f.start(f.successors(newName, listed...)...)
 				f.requireValue("history", f.pods...)
+			})
+		})
+	}
+}
+
+func TestAnUnlistedReplicaCallsInTimeOverTheLongestRoundTrip(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	for _, phase := range []time.Duration{0, 50 * time.Millisecond, 100 * time.Millisecond, 150 * time.Millisecond} {
+		t.Run(phase.String(), func(t *testing.T) {
+			t.Parallel()
+			loneStandby(t, func(f *fleet, listed []*pod, standby *pod) {
+				for _, p := range listed {
+					f.net.Set(p.addr, standby.addr, memnet.Rule{Delay: 150 * time.Millisecond})
+					f.net.Set(standby.addr, p.addr, memnet.Rule{Delay: 150 * time.Millisecond})
+				}
+				f.wait(3*time.Second + phase)
+				f.stop(sigkill, listed...)
+				f.requireValue("history", f.start(f.successors(newName, listed...)...)...)
 			})
 		})
 	}
@@ -113,4 +133,55 @@ func TestANonVoterStaysBesideALeaderlessCluster(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACutOffNonVoterStaysWhileItsVotersAreListed(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	simulate(t, 1, setup{idle: true, size: 3, list: service, configure: func(cfg *node.Config) {
+		cfg.FoundAlone = true
+	}}, func(f *fleet) {
+		voters := f.serving(f.start(f.newSpecs(3, false)...)...)
+		worker := f.serving(f.start(f.newSpecs(1, true)...)...)[0]
+		first := worker.process.Load()
+
+		specs := f.newSpecs(3, false)
+		f.net.Partition(addrsOf(specs...), addresses(voters), []string{worker.addr})
+		unlist(voters...)
+		lost := f.serving(f.start(specs...)...)[1:]
+		f.stop(sigkill, lost...)
+		for _, addr := range append(addresses(voters), worker.addr) {
+			f.seeds.set(addr, true)
+		}
+		f.wait(30 * time.Second)
+
+		f.start(specsOf(lost...)...)
+		f.net.Heal()
+		f.net.Partition(append(addrsOf(specs...), worker.addr), addresses(voters))
+		f.wait(time.Minute)
+		require.True(f.t, first.running())
+	})
+}
+
+func TestAListedNonVoterMakesRoomIfAnotherClusterHasTheAddressesOfItsVoters(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	simulate(t, 1, setup{idle: true, size: 3, list: service, configure: func(cfg *node.Config) {
+		cfg.FoundAlone = true
+	}}, func(f *fleet) {
+		voters := f.serving(f.start(f.newSpecs(3, false)...)...)
+		worker := f.serving(f.start(f.newSpecs(1, true)...)...)[0]
+		f.net.Partition(addresses(voters), []string{worker.addr})
+		f.stop(sigkill, voters...)
+
+		lost := f.serving(f.start(specsOf(voters...)...)...)[1:]
+		f.stop(sigkill, lost...)
+		f.seeds.set(worker.addr, true)
+		f.wait(30 * time.Second)
+		f.requireSuperseded([]*pod{worker}, func() {
+			f.start(specsOf(lost...)...)
+			f.net.Heal()
+		})
+		f.serving(f.pods...)
+	})
 }
