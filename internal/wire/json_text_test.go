@@ -30,7 +30,7 @@ func TestTheTextFormIsStable(t *testing.T) {
 }
 
 func FuzzAnyJSONTextIsSafeToRead(f *testing.F) {
-	for _, doc := range []string{`{"A":[1,"\"]",{"$time":"x"}],"b":null}`, `{"$map":[[1,2]]}`, `["\`, `]`, `{"":{}}`, ""} {
+	for _, doc := range []string{`{"A":[1,"\"]",{"$time":"x"}],"b":null}`, `{"$map":[[1,2]]}`, `{"$map":[]}`, `["\`, `]`, `{"":{}}`, ""} {
 		f.Add([]byte(doc))
 	}
 	f.Fuzz(func(t *testing.T, doc []byte) {
@@ -46,10 +46,22 @@ func FuzzAnyJSONTextIsSafeToRead(f *testing.F) {
 		if json.Unmarshal(doc, new(any)) == nil {
 			require.NoError(t, UnmarshalPayload(textForm(plainText, doc), new(any)))
 		}
-		var want, got map[string][]float64
-		if json.Unmarshal(doc, &want) == nil {
-			require.NoError(t, UnmarshalPayload(textForm(plainText, doc), &got))
-			require.Equal(t, want, got)
+		_ = UnmarshalPayload(textForm(plainText+textMark, doc), new(any)) // it may be refused as ambiguous
+
+		var want, stored, sent map[string][]float64
+		if json.Unmarshal(doc, &want) != nil {
+			return
+		}
+
+		// A tag keeps its meaning in a stored text. A caller's text with one is read as JSON or refused.
+		_, tagged := want[TagMap]
+		if err := UnmarshalPayload(textForm(plainText, doc), &stored); !tagged {
+			require.NoError(t, err)
+			require.Equal(t, want, stored)
+		}
+		if err := UnmarshalPayload(textForm(plainText+textMark, doc), &sent); err == nil || !tagged {
+			require.NoError(t, err)
+			require.Equal(t, want, sent)
 		}
 	})
 }
