@@ -49,11 +49,12 @@ func TestARequestWhoseClientHasGoneFinishesAndIsReplayed(t *testing.T) {
 
 func TestADisconnectUnderHTTP3MayHaveAnyCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
 		ctx := cancelledAfterASecond(t.Context(), errors.New("stream 0 canceled by remote"))
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/pay", nil)
 		r.ProtoMajor = 3
 		r.Header.Set(once.KeyHeader, "k")
-		once.Handler(nodetest.Single(t), func(*http.Request) string { return "" }, http.HandlerFunc(payInTwoSeconds)).ServeHTTP(w, r)
+		once.Handler(n, func(*http.Request) string { return "" }, http.HandlerFunc(payInTwoSeconds)).ServeHTTP(w, r)
 		require.Equal(t, "paid", w.Body.String())
 	})
 }
