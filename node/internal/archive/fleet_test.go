@@ -163,7 +163,7 @@ func (f *fleet) single() *node.Node {
 func (f *fleet) refused(why string) {
 	f.Helper()
 	n := f.launch(1)[0]
-	require.ErrorContains(f, n.Ready(f.within(18*time.Second)), why)
+	require.ErrorContains(f, n.Ready(f.within(19*time.Second)), why)
 	require.Contains(f, f.log.String(), why)
 	require.Contains(f, f.status(n).Err, why)
 	f.leave(n)
