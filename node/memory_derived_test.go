@@ -13,12 +13,14 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestADerivedLimitFollowsTheMemoryUntilOneIsConfigured(t *testing.T) {
+	testsize.LargeRaced(t)
 	synctest.Test(t, func(t *testing.T) {
 		disk, network := vfs.NewMem(), memnet.New(1)
 		// run returns memory_bytes after it has written so many keys of 1 MiB. The sizes are in MiB.

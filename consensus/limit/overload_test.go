@@ -18,7 +18,7 @@ import (
 )
 
 func TestWaitGivesTheTokensToCallersThatStillWait(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, mode := range modes {
 		synctest.Test(t, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -75,6 +76,7 @@ func onRoute(t *testing.T, test func(t *testing.T, r *route)) {
 }
 
 func TestAHandlerAppliesADeployedLimitAndUndoesNoSet(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, finalized := range map[string]bool{"newest": true, "previous": false} {
 		t.Run(name, func(t *testing.T) {
 			onRoute(t, func(t *testing.T, r *route) {

@@ -95,7 +95,7 @@ func (c *keyChance) checkStarts(endless []string) {
 
 // The rig checks the invariants after each entry, and compares the state with one that comes from a snapshot.
 func TestLimitedKeysSurviveAnyCommandsAndSnapshots(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	starts := 0
 	for seed := range testsize.Pick[uint64](3, 300) {

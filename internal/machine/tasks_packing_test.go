@@ -32,7 +32,7 @@ func packedTasks(m *Machine) int { return m.tasks.Store().Packed() }
 
 // The swarm compares the answers and events of a machine that packs every task at once, and of a twin that packs none.
 func TestPackingIsOnlyALayout(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 
 	packed := 0
@@ -257,6 +257,7 @@ func (b *backlogLoad) drain() (done int) {
 }
 
 func TestEveryKindOfBacklogIsPackedAndRunsAsIfItWereNot(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	const tasks, delay = 2000, 2
 	for _, kind := range backlogKinds {

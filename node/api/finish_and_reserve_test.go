@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/api"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -136,6 +137,7 @@ func TestAFinishThatFailsReservesNothingAndDoesNotWait(t *testing.T) {
 }
 
 func TestAnErrorSaysThatOnlyTheReservationHasFailed(t *testing.T) {
+	testsize.LargeRaced(t)
 	t.Parallel()
 	for _, reason := range []string{"invalid", "denied", "timeout", "closing"} {
 		t.Run(reason, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -188,6 +189,7 @@ func (c erasing) slowTransfer() (late *enginetest.Node, transfers *atomic.Int32)
 }
 
 func TestASnapshotTransferMayOutlastTheLimitOfErasure(t *testing.T) {
+	testsize.LargeRaced(t)
 	runErasing(t, func(t *testing.T, c erasing) {
 		late, transfers := c.slowTransfer()
 		time.Sleep(erasureLimit + 10*time.Second)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inside"
 )
@@ -38,6 +39,7 @@ func leaderAmong(nodes []*node.Node) (leader *node.Node, others []*node.Node) {
 }
 
 func TestOnlyAClusterThatHadDirectoriesWaitsForAnOperator(t *testing.T) {
+	testsize.LargeRaced(t)
 	for name, c := range map[string]struct {
 		before, after     string // Dir
 		olderClaim, waits bool
@@ -76,6 +78,7 @@ func TestOnlyAClusterThatHadDirectoriesWaitsForAnOperator(t *testing.T) {
 }
 
 func TestThePermissionToRestoreOutlastsItsLeader(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Dir = "/data"
 		f.leaveABackup()
@@ -91,6 +94,7 @@ func TestThePermissionToRestoreOutlastsItsLeader(t *testing.T) {
 }
 
 func TestAnUnusedPermissionToRestoreEnds(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Dir = "/data"
 		production := f.single()
@@ -105,6 +109,7 @@ func TestAnUnusedPermissionToRestoreEnds(t *testing.T) {
 }
 
 func TestALeaderWithoutTheStoreDoesNotStartEmpty(t *testing.T) {
+	testsize.LargeRaced(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Dir = "/data"
 		f.leaveABackup()
