@@ -79,5 +79,5 @@ func TestAThrottledTaskDoesNotExplainWhyOthersWait(t *testing.T) {
 func TestAdviceOnAKeyCanBePasted(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, `'clatter queues resume mail --key "a --b"'`, keyCommand("queues resume", "mail", "a --b"))
-	require.Equal(t, `'clatter queues resume --key acme -- -mail'`, keyCommand("queues resume", "-mail", "acme"))
+	require.Equal(t, `'clatter queues resume --key acme --`+ShellWords([]string{"-mail"})+`'`, keyCommand("queues resume", "-mail", "acme"))
 }
