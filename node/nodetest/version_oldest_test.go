@@ -153,6 +153,73 @@ func TestAnOnlyVoterRaisesNoClusterWhileAMemberOfASkippedReleaseRuns(t *testing.
 	})
 }
 
+// A voter that has just started may not know the addresses of the others. They dial it again after a pause.
+func TestNoClusterIsRaisedBeforeAMemberOfASkippedReleaseCouldDial(t *testing.T) {
+	for name, c := range map[string]struct {
+		size, voters int // the last node keeps the old build
+		nonVoter     bool
+	}{
+		"the standby of an only voter":     {size: 2, voters: 1},
+		"a non-voter beside an only voter": {size: 2, voters: 1, nonVoter: true},
+		"the third voter":                  {size: 3, voters: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inOldestTest(t, func(t *testing.T) {
+				old := c.size - 1
+				u := upgrading{nodetest.Empty(t, c.size, nodetest.Configure(func(i int, cfg *node.Config) {
+					cfg.Expect, cfg.Join, cfg.NonVoter = c.voters, cfg.Join[:c.voters], c.nonVoter && i == old
+					if i >= c.voters {
+						cfg.Expect = 0
+					}
+				})), t, c.size}
+				all := []int{0, 1, 2}[:c.size]
+				u.beginAt(skipped, all...)
+				u.add(old, 1)
+				time.Sleep(10 * time.Second)
+
+				u.Crash(all[:old]...)
+				u.Isolate(old)
+				u.beginAt(current, all[:old]...)
+				time.Sleep(5 * time.Second)
+				u.Heal()
+				err := u.Node(0).Ready(u.ctx())
+				require.ErrorIs(t, err, consensus.ErrVersion)
+				require.ErrorContains(t, err, "deploy the releases in between first, or stop all nodes")
+
+				u.Crash(all[:old]...)
+				u.beginAt(skipped, all[:old]...)
+				u.add(old, 2)
+			})
+		})
+	}
+}
+
+func TestTheRaiseAfterAFullStopWaitsOnlyIfAnOlderMemberMayRun(t *testing.T) {
+	for voters, waits := range map[int]bool{1: true, 3: false} {
+		t.Run(fmt.Sprint(voters), func(t *testing.T) {
+			inOldestTest(t, func(t *testing.T) {
+				u, all := upgrading{nodetest.Empty(t, voters), t, voters}, []int{0, 1, 2}[:voters]
+				u.beginAt(skipped, all...)
+				u.add(0, 1)
+				u.Crash(all...)
+				u.beginAt(current, all...)
+
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+				defer cancel()
+				if err := u.Node(0).Ready(ctx); waits {
+					require.ErrorContains(t, err, "n0 waits for 8s after its start, in case a node of an older release still runs")
+				} else {
+					require.NoError(t, err)
+				}
+
+				time.Sleep(5 * time.Second)
+				u.requireVersion(previous)
+				u.add(0, 2)
+			})
+		})
+	}
+}
+
 func TestAMajorityIsRaisedWhileAVoterIsDown(t *testing.T) {
 	inOldestTest(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{skipped, skipped, skipped})
