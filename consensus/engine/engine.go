@@ -114,7 +114,8 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
 	_, e.versions.Level = cfg.Transport.Versions()
-	e.versions.Fresh.Store(id.State.Decided == nil)
+	e.versions.StartedEmpty = id.State.Decided == nil
+	e.versions.Fresh.Store(e.versions.StartedEmpty)
 	e.founder = bootstrap.New(&e.cfg, s, id, e.enter)
 	e.founder.OnShortage = func(err error) { e.storageWaits("the identity", err) }
 	e.client, e.driver = client.New(e.ctx, &e.cfg, e.hint, host{e})

@@ -89,7 +89,7 @@ func (e *Engine) pollVersion(ctx context.Context) {
 		case err != nil || low == nil:
 		case since.IsZero():
 			since = time.Now()
-		case time.Since(since) > 2*config.VersionGrace(e.cfg.Pace) && warned.Allow("", time.Minute):
+		case time.Since(since) > config.RedialWait+config.VersionGrace(e.cfg.Pace) && warned.Allow("", time.Minute):
 			e.cfg.Logger.Warn("consensus: calls wait for a higher cluster version", "err", display.Error(low))
 		}
 	}
@@ -111,13 +111,14 @@ func (e *Engine) belowOldest() error {
 		return nil
 	}
 
-	step := "upgrade a node that may vote, which raises it, or run 'clatter version finalize' of the nodes' release"
+	step := "wait if the voters have just started with this build; otherwise upgrade a node that may vote, which raises it, " +
+		"or run 'clatter version finalize' of the nodes' release"
 	if older := e.cfg.Transport.OlderPeer(); older != nil {
 		step = older.Error()
 	} else if obstacle := e.raiseObstacle.Load(); obstacle != nil {
 		step = "the leader cannot raise it: " + *obstacle
 	} else if !e.cfg.NonVoter {
-		step = "the leader has not raised it yet"
+		step = fmt.Sprintf("the leader may first wait %v for nodes of an older release, so allow more time", config.RedialWait)
 	}
 	return &belowOldestError{&consensus.VersionError{Need: need, Have: have}, step}
 }

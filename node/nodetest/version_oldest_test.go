@@ -198,16 +198,17 @@ func TestTheRaiseAfterAFullStopWaitsOnlyIfAnOlderMemberMayRun(t *testing.T) {
 	for voters, waits := range map[int]bool{1: true, 3: false} {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
 			inOldestTest(t, func(t *testing.T) {
-				u, all := upgrading{nodetest.Empty(t, voters), t, voters}, []int{0, 1, 2}[:voters]
-				u.beginAt(skipped, all...)
+				u, all := upgrading{nodetest.Empty(t, voters, manually), t, voters}, []int{0, 1, 2}[:voters]
+				u.beginAt(previous, all...)
 				u.add(0, 1)
+				u.requireVersion(skipped)
 				u.Crash(all...)
 				u.beginAt(current, all...)
 
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
 				if err := u.Node(0).Ready(ctx); waits {
-					require.ErrorContains(t, err, "n0 waits for 8s after its start, in case a node of an older release still runs")
+					require.ErrorContains(t, err, "the leader may first wait 8s for nodes of an older release, so allow more time")
 				} else {
 					require.NoError(t, err)
 				}
@@ -218,6 +219,34 @@ func TestTheRaiseAfterAFullStopWaitsOnlyIfAnOlderMemberMayRun(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFinalizeOutlastsTheWaitForOlderMembersAndNothingWarns(t *testing.T) {
+	inOldestTest(t, func(t *testing.T) {
+		var log logtest.Buffer
+		u := upgrading{nodetest.Empty(t, 1, nodetest.Configure(func(_ int, c *node.Config) {
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		})), t, 1}
+		u.restartAt(skipped, 0)
+		u.add(0, 1)
+		u.Crash(0)
+		u.beginAt(current, 0)
+
+		var ready sync.WaitGroup
+		ready.Go(func() { assert.NoError(t, u.Node(0).Ready(u.ctx())) })
+		assert.NoError(t, u.Node(0).Admin().Finalize(u.ctx()))
+		ready.Wait()
+		u.requireVersion(current)
+		require.Zero(t, log.Count("calls wait for a higher cluster version"))
+	})
+}
+
+func TestANewOnlyVoterWaitsForNoOlderMember(t *testing.T) {
+	inOldestTest(t, func(t *testing.T) {
+		u, began := upgrading{nodetest.Empty(t, 1, manually), t, 1}, time.Now()
+		u.restartAt(current, 0)
+		require.Less(t, time.Since(began), 5*time.Second)
+	})
 }
 
 func TestAMajorityIsRaisedWhileAVoterIsDown(t *testing.T) {

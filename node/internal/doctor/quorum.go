@@ -25,7 +25,8 @@ func (e *examination) checkQuorum() {
 		return
 	}
 	if low, ok := errors.AsType[*consensus.VersionError](e.NoQuorum); ok {
-		e.report(Error, "upgrade", "Run 'clatter version finalize' of the nodes' release, or upgrade a node that may vote.",
+		e.report(Error, "upgrade", "Wait if the voters have just started with this build. "+
+			"Otherwise run 'clatter version finalize' of the nodes' release, or upgrade a node that may vote.",
 			"The cluster is at version %d, so the calls of this build wait for version %d.", low.Have, low.Need)
 		return
 	}
