@@ -38,7 +38,7 @@ func valueTypeOf(t reflect.Type) *valueType {
 // have passed [Travels].
 func MarshalValue(v any, limit int, cluster Version) ([]byte, error) {
 	if held, isInterface := v.(*any); isInterface && held != nil && *held != nil {
-		v = *held
+		v = errorAsText(*held)
 		if err := whole(reflect.TypeOf(v)); err != nil {
 			return nil, fmt.Errorf("encode %T: %w", v, err)
 		}
