@@ -1,4 +1,4 @@
-// Package placeholder recognizes a variable reference or template that was left unexpanded where a
+// Package placeholder recognizes an unexpanded variable reference, a template or a comment where a
 // secret belongs. Anyone can guess such a text, so every setting that takes a secret refuses it.
 package placeholder
 
