@@ -39,15 +39,13 @@ func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.
 		defer func() { _ = udp.Close() }() // Shutdown has usually closed it
 		servers = append(servers, &dns.Server{
 			PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true, waiting},
-			DecorateReader: func(r dns.Reader) dns.Reader {
-				return screen(retryReads(ctx)(r))
-			},
+			DecorateReader: retryReads(ctx),
 		})
 	}
 	if tcp != nil {
 		defer func() { _ = tcp.Close() }()                                          // likewise
 		limited := ingress.Listen(retryingListener{tcp, ctx}, tcpLimits, func() {}) // a client asks again
-		servers = append(servers, &dns.Server{Listener: limited, Handler: handler{ctx, c, false, waiting}, DecorateReader: screen})
+		servers = append(servers, &dns.Server{Listener: limited, Handler: handler{ctx, c, false, waiting}, DecorateReader: reportAnswered})
 	}
 	// Checked only after the defers above, so that the sockets are closed in this case too.
 	if c == nil || len(servers) == 0 {

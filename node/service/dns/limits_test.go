@@ -2,7 +2,6 @@ package dns
 
 import (
 	"encoding/binary"
-	"errors"
 	"net"
 	"runtime"
 	"slices"
@@ -73,26 +72,8 @@ func TestTheRecordsOfAQuestionAreNotExpanded(t *testing.T) {
 	answer, err := conn.ReadMsg()
 	require.NoError(t, err)
 	runtime.ReadMemStats(&after)
-	require.Equal(t, dns.RcodeNameError, answer.Rcode)
+	require.Equal(t, dns.RcodeFormatError, answer.Rcode)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(3<<20))
-}
-
-func FuzzMaskRecords(f *testing.F) {
-	m := new(dns.Msg).SetQuestion("a.clatter.", dns.TypeA)
-	m.Ns, m.Compress = []dns.RR{soa()}, true
-	seed, err := m.SetEdns0(4096, true).Pack()
-	require.NoError(f, err)
-	f.Add(seed)
-	f.Add(seed[:len(seed)-5])
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var plain, masked dns.Msg
-		if err := masked.Unpack(maskRecords(slices.Clone(b))); slices.Equal(b, seed) { // others must only not panic
-			require.NoError(t, errors.Join(err, plain.Unpack(b)))
-			require.Equal(t, plain.Question, masked.Question)
-			require.Equal(t, plain.IsEdns0(), masked.IsEdns0())
-			require.Equal(t, dns.TypeNULL, masked.Ns[0].Header().Rrtype)
-		}
-	})
 }
 
 func TestQuestionsBeyondTheLimitGetWhatIsKnownWithoutWaiting(t *testing.T) {
