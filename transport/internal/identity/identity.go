@@ -105,6 +105,8 @@ func New(cluster string, self Node, secrets [][]byte, pki *PKI) (*Identity, erro
 	}
 	if pki != nil {
 		pki.warnOfOverrides(pki.Config)
+	} else if err := checkPolicy(i.keys.Load().leaf.Leaf); err != nil {
+		return nil, fmt.Errorf("the secret yields Ed25519 certificates: %w: remove that setting, or set TLS to certificates that it allows", err)
 	}
 	return i, nil
 }
