@@ -85,7 +85,7 @@ func TestRetryGivesWhatTheCallWouldHaveReturned(t *testing.T) {
 			_, err := c.Node(i).Counter("n").Add(ctx, 5)
 			return err
 		})
-		require.ErrorIs(t, err, consensus.ErrInvalid, "Add gives no string")
+		require.ErrorContains(t, err, "its result is a int64, not a string")
 	})
 }
 
