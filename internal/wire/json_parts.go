@@ -29,8 +29,9 @@ type notation interface {
 type part struct {
 	doc []byte
 
+	isKey bool // of a map
+
 	// Only json_stored.go tells these apart.
-	isKey     bool // of a map
 	indirect  bool // its type has more than one pointer
 	jsonFirst bool // it is a member that encoding/json may read by itself
 
@@ -171,7 +172,11 @@ func decodeJSON(doc []byte, v reflect.Value, numbers *retyper) error {
 	}
 
 	d.UseNumber()
-	if err := d.Decode(v.Addr().Interface()); err != nil {
+	target := v.Addr().Interface()
+	if jsonTraitsOf(v.Type()).streams {
+		target = &floatsForMethods{target}
+	}
+	if err := d.Decode(target); err != nil {
 		return err
 	}
 	numbers.retype(v, 0)
@@ -276,7 +281,7 @@ type namedField struct {
 var namedFields memo[[]namedField]
 
 // findField returns the field that has key as its JSON name, else in another case, else as its name in Go. Outer fields
-// go first, and hidden ones last.
+// go first, and hidden ones last. json_stored.go depends on it, so it knows no options of tags; see [jsonStruct].
 func findField(t reflect.Type, key string) (f namedField, found bool) {
 	all := namedFields.of(t, func(t reflect.Type) []namedField {
 		all := listFields(t, nil, false)

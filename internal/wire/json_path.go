@@ -22,7 +22,7 @@ func FieldPath(t reflect.Type, path string) string {
 			break
 		}
 
-		fields := reflect.VisibleFields(t)
+		fields := slices.Concat(jsonStructOf(t).named, reflect.VisibleFields(t))
 		i := slices.IndexFunc(fields, func(f reflect.StructField) bool { return strings.EqualFold(step, jsonName(f)) })
 		if i < 0 {
 			break

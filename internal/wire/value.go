@@ -21,6 +21,8 @@ var ErrOtherType = errors.New("it has none of the fields of that type, so it was
 type valueType struct {
 	nature
 	layout          *layout
+	forms           *formPlan
+	readsText       bool // see [formPlan.hasText]
 	takesStoredForm bool
 	wrapsJSON       bool // it is an api.JSON
 }
@@ -29,8 +31,11 @@ var valueTypes memo[*valueType]
 
 func valueTypeOf(t reflect.Type) *valueType {
 	return valueTypes.of(t, func(t reflect.Type) *valueType {
-		own := takesStoredForm(t)
-		return &valueType{natureOf(t), layoutOf(t), own, own && strings.HasPrefix(pointedTo(t).Name(), "JSON[")}
+		own, forms := takesStoredForm(t), formBuilder{}.of(t)
+		return &valueType{
+			nature: natureOf(t), layout: layoutOf(t), forms: forms, readsText: forms.hasText(map[*formPlan]bool{}),
+			takesStoredForm: own, wrapsJSON: own && strings.HasPrefix(pointedTo(t).Name(), "JSON["),
+		}
 	})
 }
 
@@ -136,7 +141,13 @@ func readGo(p parsed, v reflect.Value, of *valueType, consumed bool) error {
 	if t.otherType || (consumed && t.otherData) {
 		return fmt.Errorf("decode *%v: %w: %w", v.Type(), ErrMalformed, ErrOtherType)
 	}
+	if err := t.convertForms(of); err != nil {
+		return fmt.Errorf("decode *%v: %w", v.Type(), err)
+	}
 	if err := t.decode(p, v, of); err != nil {
+		if changed := t.changedTime(of); changed != nil {
+			return fmt.Errorf("decode *%v: %w", v.Type(), changed)
+		}
 		if at := faultyField(t.body, v.Type()); at != "" {
 			return fmt.Errorf("%s: %w", at, err)
 		}
@@ -221,4 +232,5 @@ const (
 	wayCustom = iota
 	wayMsgpack
 	wayBinary
+	wayText
 )
