@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/engine"
@@ -191,6 +192,7 @@ func deciding(n *Node, cfg Config, env seam.Env, id datadir.Identity) engine.Con
 		Gated:       cfg.Backups.Strict,
 		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10, JoinComplete: cfg.JoinComplete,
 		JoinLAN: slices.Contains(cfg.Join, "lan://"), CallWindow: cfg.callWindow(),
+		ForgetfulTTL: cfg.forgetfulTTL(env), Started: time.Now(),
 	}
 	c.OnDeadDropped = func(queue string, dropped uint64) { parts.hooks.Queue(queue).DropDead(dropped) }
 	c.OnCheckpointRefused = func(queue string) { parts.hooks.Queue(queue).RefuseCheckpoint() }

@@ -18,6 +18,9 @@ type Env struct {
 	// NewConn is transport.Config.NewConn on a simulated network.
 	NewConn func() (net.PacketConn, error)
 
+	// Solitary says that the simulated network has no other node, so that no caller can outlive this one.
+	Solitary bool
+
 	// BuildLevel makes the node announce an older build, one that supports no higher cluster version.
 	BuildLevel int
 

@@ -1,0 +1,39 @@
+package lease
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// ForgetfulTTL is the longest lease that a lone node in memory promises to a caller in another process, unless its
+// pace needs more. It is more than twice the interval at which the clients of the API renew.
+const ForgetfulTTL = 5 * time.Second
+
+// grantedBy returns the terms that apply after the answer to an OpenSession or Resume; see [command.Forgetful].
+// The cluster keeps the TTL that was asked for, so only the owner's side of the lease becomes shorter.
+func (t terms) grantedBy(answer *command.Result) (terms, error) {
+	if len(answer.Body) == 0 {
+		return t, nil
+	}
+	var f command.Forgetful
+	if err := command.Decode(answer.Body, &f); err != nil {
+		return t, fmt.Errorf("%w: %w", errMalformed, err)
+	}
+
+	if f.MaxTTL > 0 {
+		t.ttl = min(t.ttl, time.Duration(f.MaxTTL))
+	}
+	t.holdsFrom = time.Now().Add(time.Duration(f.Wait))
+	return t, nil
+}
+
+// UntilHolds returns how long the session must still wait before it takes a lock, a permit or a leadership.
+// It is positive only just after the start of a lone node in memory.
+func (s *Session) UntilHolds() time.Duration {
+	if s.holdsFrom.IsZero() {
+		return 0
+	}
+	return time.Until(s.holdsFrom)
+}
