@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,6 +30,13 @@ func TestAnErrorInAnInterfaceArrivesAsItsText(t *testing.T) {
 func TestAnErrorThatItsFieldsDescribeKeepsThem(t *testing.T) {
 	arrives(t, []any{&fs.PathError{Op: "open", Path: "a", Err: fs.ErrNotExist}},
 		[]any{map[string]any{"Op": "open", "Path": "a", "Err": "file does not exist"}})
+}
+
+func TestAnErrorKeepsItsExportedFieldsUnderPartial(t *testing.T) {
+	type report struct {
+		Causes []any `msgpack:",partial"`
+	}
+	arrives(t, report{[]any{&json.SyntaxError{Offset: 3}, errors.New("a")}}, report{[]any{map[string]any{"Offset": int64(3)}, "a"}})
 }
 
 // Two errors with one text would become one key.
