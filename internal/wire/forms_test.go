@@ -142,3 +142,17 @@ func TestAWrappedReaderFollowsAChangeOfType(t *testing.T) {
 	require.True(t, read)
 	require.Equal(t, id, got.Order)
 }
+
+func TestARewriteKeepsUnknownFieldsBesideAChangeOfType(t *testing.T) {
+	type before struct {
+		Order binaryUUID
+		Note  string
+	}
+	type after struct{ Order uuid.UUID }
+	id := uuid.MustParse("9f1c2b7e-84d3-4a60-b5f2-0c9d8e7a6b51")
+	want := before{binaryUUID(id), "kept"}
+
+	kept, err := KeepUnknown(valueBytes(t, want), valueBytes(t, after{id}), reflect.TypeFor[after](), 1<<20)
+	require.NoError(t, err)
+	requireReading(t, kept, UnmarshalValue, want, "")
+}

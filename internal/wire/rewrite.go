@@ -34,6 +34,9 @@ func KeepUnknown(stored, next []byte, t reflect.Type, limit int) ([]byte, error)
 	if was.unknown == "" {
 		return next, nil
 	}
+	if err := was.convertForms(valueTypeOf(t)); err != nil {
+		return nil, err
+	}
 
 	after, err := parse(next)
 	if err != nil {
