@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"slices"
 	"unicode/utf8"
 	"uuid"
 
@@ -163,7 +164,7 @@ func (c *formConverter) visitLeaf(f *formPlan) error {
 	ok := true
 	switch data := content(value); {
 	case f.isString:
-		ok = looksLikeText(data)
+		ok = looksLikeText(data) || (len(value) == c.size && mayBePrintedString(data))
 	case way(f.leaf, 1) == wayText:
 		converted, ok = toTextForm(data, wasString, f.leaf)
 	default:
@@ -188,6 +189,13 @@ const keepTheType = "read it with the type that wrote it, and give a field of an
 // looksLikeText reports whether b is UTF-8 without control characters, apart from white space and the escapes of terminals.
 func looksLikeText(b []byte) bool {
 	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return isControl(r) && r != '\x1b' })
+}
+
+// mayBePrintedString reports whether bare bytes may be a string that is not UTF-8. [Print] shows that as bytes, and an
+// operator can store it again without any mark. Most binary forms have control bytes, and the others have the sizes of
+// UUIDs and of the types of net/netip.
+func mayBePrintedString(b []byte) bool {
+	return !slices.Contains([]int{4, 5, 6, 16, 17, 18}, len(b)) && looksLikeText(bytes.ToValidUTF8(b, []byte("?")))
 }
 
 // toTextForm returns the encoding of data for a t that is stored as text, or nil if it stays as it is.

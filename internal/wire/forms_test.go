@@ -127,6 +127,8 @@ func TestAFieldOfAnotherTypeArrivesRightOrIsRefused(t *testing.T) {
 	requireReading(t, valueBytes(t, binaryUUID(id)), UnmarshalValue, "", isBinary)
 	requireReading(t, valueBytes(t, binaryUUID(id)), UnmarshalValue, id, "")
 	requireReading(t, valueBytes(t, long), UnmarshalValue, addr(long), "")
+	requireReading(t, valueBytes(t, addr("192.168.100.200")), UnmarshalValue, "", isBinary)
+	requireReading(t, valueBytes(t, []byte("caf\xe9 au lait")), UnmarshalValue, "caf\xe9 au lait", "")
 }
 
 func TestAWrappedReaderFollowsAChangeOfType(t *testing.T) {

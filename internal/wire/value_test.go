@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/vmihailenco/msgpack/v5/msgpcode"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/clatter-go/clatter/internal/test/kit/valuetest"
@@ -244,12 +243,7 @@ func TestARandomValueArrivesWholeAndIsPassedOnWholeOrRefused(t *testing.T) {
 		printed, err := ConvertPrinted(Print(stored), true, Newest)
 		require.NoError(t, err)
 		got := reflect.New(typ).Interface()
-		err = UnmarshalPayload(printed, got)
-		if pointedTo(typ).Kind() == reflect.String && msgpcode.IsBin(printed[0]) { // bare bytes have no mark of the operator
-			require.ErrorContains(t, err, "the stored value is binary", "seed %d", seed)
-			continue
-		}
-		require.NoError(t, err, "seed %d: %s", seed, Print(stored))
+		require.NoError(t, UnmarshalPayload(printed, got), "seed %d: %s", seed, Print(stored))
 		require.Equal(t, Canonical(valueBytes(t, want)), Canonical(valueBytes(t, got)), "seed %d", seed)
 		plain++
 	}
