@@ -24,6 +24,9 @@ type selector struct {
 	flag *pflag.Flag
 }
 
+// IsBoolFlag makes the help show a switch like pflag's own.
+func (s selector) IsBoolFlag() bool { return s.Type() == "bool" }
+
 // Set compares parsed values, so that 1h equals 60m.
 func (s selector) Set(text string) error {
 	first := s.String()

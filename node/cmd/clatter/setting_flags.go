@@ -52,3 +52,6 @@ type textFlag struct{ text, typeName string }
 func (f *textFlag) String() string        { return f.text }
 func (f *textFlag) Type() string          { return f.typeName }
 func (f *textFlag) Set(text string) error { f.text = text; return nil }
+
+// IsBoolFlag makes the help show a switch like pflag's own.
+func (f *textFlag) IsBoolFlag() bool { return f.typeName == "bool" }
