@@ -17,6 +17,17 @@ need_api_tools() {
 	[ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
 }
 
+# The clients' tests run on the latest Python. It has an environment of its own, so that it does not depend on the
+# versions for which mypy is built. Ruff and mypy check the client against the oldest Python.
+need_latest_python() {
+	local packages=(hatchling=1.32.4 pip python=3.14) dir
+	dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-api-python-$(cksum <<<"${packages[*]}" | cut -d' ' -f1)
+	if [ ! -x "$dir/bin/hatchling" ] && command -v micromamba >/dev/null; then
+		micromamba create -y -q -p "$dir" --override-channels -c conda-forge "${packages[@]}"
+	fi
+	PATH=$dir/bin:$PATH
+}
+
 # Debian's nginx is unpacked and not installed, because installing it would start a server on port 80.
 need_nginx() {
 	PATH=$PATH:/usr/sbin:$tmp/nginx/usr/sbin
@@ -75,5 +86,6 @@ step_api() {
 	client_types >"$tmp/generated"
 	diff -u examples/clients/clatter.d.mts "$tmp/generated" || fail "the declarations are outdated: run .ci/client-types"
 	pack_clients . "$tmp/packages"
+	need_latest_python
 	CLIENT_PACKAGES=$tmp/packages NODE_PATH=$tmp/node_modules go -C $clients test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 . # the tests mostly wait
 }
