@@ -61,32 +61,15 @@ func (b *build) modules(t *testing.T) (dirs []string) {
 // unpublished matches the paths that users cannot import.
 var unpublished = regexp.MustCompile(`(^|/)(internal|cmd|testdata|robfigtest)(/|$)`)
 
-// redeclared matches the types whose declaration has changed since the release, as from an alias to a struct. Their
-// fields and methods are still compared.
-var redeclared = regexp.MustCompile(`^(consensus\.(Blocker|\w+Error)|consensus/session\.(EndedError|ID|Option|Session)|\S+/(outbox|saga|twophase)\.Host)$`)
-
 // A test in package tidy holds each build's api.txt to its source.
 func TestTheDocumentedNamesOfThePreviousReleaseRemain(t *testing.T) {
 	t.Parallel()
-	lines := func(path string) []string { return strings.Split(strings.TrimSpace(string(readFile(t, path))), "\n") }
 	names := func(b *build) []string {
-		facts := lines(filepath.Join(b.dir, "internal/test/tidy/testdata/api.txt"))
-		for i, fact := range facts {
-			if name, _, isType := strings.Cut(fact, " type "); isType && redeclared.MatchString(name) {
-				facts[i] = name + " type"
-			}
-		}
-		return facts
+		text := readFile(t, filepath.Join(b.dir, "internal/test/tidy/testdata/api.txt"))
+		return strings.Split(strings.TrimSpace(string(text)), "\n")
 	}
-	mayGo := lines("testdata/undocumented.txt")
-
-	everyRecentRelease(t, func(t *testing.T, r *build) {
-		promised := slices.DeleteFunc(names(r), func(fact string) bool {
-			name, _, _ := strings.Cut(fact, " ")
-			pkg, _, _ := strings.Cut(name, ".")
-			return slices.Contains(mayGo, name) || slices.Contains(mayGo, pkg)
-		})
-		requireKept(t, promised, names(checkout), "node.Start func", "node.Config.Dir ", "node.Node.Ready ")
+	everyLatestRelease(t, func(t *testing.T, r *build) {
+		requireKept(t, names(r), names(checkout), "node.Start func", "node.Config.Dir ", "node.Node.Ready ")
 	})
 }
 
@@ -94,27 +77,12 @@ var exampleFile = regexp.MustCompile(`^examples/.*\.go$|example[^/]*_test\.go$`)
 
 // coveredByAStep has the Example functions of the release, by package, that an upgrade step in the changelog covers.
 // They are only compiled.
-var coveredByAStep = map[string]string{
-	// They print the first tokens or revisions of a new cluster.
-	"consensus/election": "Example ExampleElection_Observe ExampleElection_Transfer",
-	"consensus/kv":       "ExampleFrom",
-	"consensus/lock":     "Example ExampleSemaphore Example_severalLocks ExampleReentrant ExampleMutex_Do ExampleRetain",
-	"consensus/once":     "ExampleDo",
-	"consensus/session":  "ExampleSession_Suspend",
-	"consensus/synclock": "Example",
-	"examples/races":     "Example_lateHolder",
-	"node":               "Example ExampleAdmin",
-	"node/nodetest":      "Example",
-	"node/site":          "Example",
-
-	"node/api": "Example", // it needs InMemory
-	"node/ui":  "Example", // it needs ui.View
-}
+var coveredByAStep = map[string]string{}
 
 // The examples stand for a user's module, which began with the release and its dependencies.
 func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
 	t.Parallel()
-	everyRecentRelease(t, func(t *testing.T, r *build) {
+	everyLatestRelease(t, func(t *testing.T, r *build) {
 		user, modules := t.TempDir(), r.modules(t)
 		write := func(file string, text []byte) {
 			require.NoError(t, os.MkdirAll(filepath.Join(user, path.Dir(file)), 0o700))

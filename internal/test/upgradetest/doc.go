@@ -7,12 +7,14 @@
 //
 // # Checks
 //
-// Of the previous minor release:
+// Of the last minor release:
 //
-//   - Go API: Every name of its api.txt remains with its type, except the wiring in testdata/undocumented.txt. Its
-//     examples compile, and its Example tests pass.
+//   - Go API: Every name of its api.txt remains with its type. Its examples compile, and its Example tests pass.
 //   - Other interfaces: Routes, JSON fields, events, metrics, commands, flags and variables remain. The protobuf
 //     schema, a policy's verdicts and sample answers of the API stay the same.
+//
+// Of each release that the checkout runs beside, from build level version.Oldest on:
+//
 //   - Rolling upgrade: Nodes are upgraded under load, rolled back, upgraded again and finalized. No call fails or is
 //     lost, and replicas have equal hashes. The slow tests add crashes, a cluster that has held its version, and
 //     every kind of value in payloads, results, checkpoints, maps, sagas, outbox rows and the API.

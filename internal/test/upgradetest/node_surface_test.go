@@ -24,7 +24,7 @@ var documentedRoute = regexp.MustCompile(`(?m)^\s+(/[a-z/]+)(?: .*)?$`)
 
 func TestTheRoutesMetricsAndVariablesOfAReleaseRemain(t *testing.T) {
 	t.Parallel()
-	everyRecentRelease(t, func(t *testing.T, r *build) {
+	everyLatestRelease(t, func(t *testing.T, r *build) {
 		routes := documentedRoute.FindAllStringSubmatch(run(t, "go", "-C", r.dir, "doc", "./node", "Node.Handler"), -1)
 		list := func(b *build) []string {
 			// A leader with followers and data of every feature serves the most.
