@@ -77,7 +77,9 @@ var exampleFile = regexp.MustCompile(`^examples/.*\.go$|example[^/]*_test\.go$`)
 
 // coveredByAStep has the Example functions of the release, by package, that an upgrade step in the changelog covers.
 // They are only compiled.
-var coveredByAStep = map[string]string{}
+var coveredByAStep = map[string]string{
+	"node/ui": "Example", // its visitor needs the key
+}
 
 // The examples stand for a user's module, which began with the release and its dependencies.
 func TestTheExamplesOfAReleaseWorkWithTheCheckout(t *testing.T) {
