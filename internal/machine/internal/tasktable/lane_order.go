@@ -28,15 +28,20 @@ func (t *Table) block(x *task) {
 	l.inserted = x.id
 }
 
-// blockedBefore returns the last blocked task of a lane that is older than id, or 0. It begins at the
-// last insertion if it can, because a large redrive would otherwise take quadratic time.
+// blockedBefore returns the last blocked task of a lane that is older than id, or 0. It tries the end of
+// the lane and then the last insertion, because a large redrive would otherwise take quadratic time.
 func (t *Table) blockedBefore(l *lane, id command.TaskID) (prev taskstore.Ref) {
+	if t.tasks.ID(l.blocked.Last) < id {
+		return l.blocked.Last
+	}
+
 	next := l.blocked.First
 	if x := t.peekID(l.inserted); x != nil && x.lane == l && x.place == command.StateBlocked && x.id < id {
 		next = x.Ref()
 	}
 	for ; next != 0 && t.tasks.ID(next) < id; next = t.tasks.Next(next, taskstore.InPlace) {
 		prev = next
+		t.laneSteps++
 	}
 	return prev
 }
