@@ -1,6 +1,9 @@
 package command
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // BoundID says which field of [Bounds] has caused a refusal.
 type BoundID uint8
@@ -57,9 +60,9 @@ func (r Result) RefusedBy() BoundID {
 func (c Code) exhausted() bool { return c == Full || c == WindowFull }
 
 // Exhausted says what a Full or WindowFull answer has run out of, and which limit to raise if there
-// is one. The text comes from a peer: escape it for display.
+// is one. It names no other caller's queue or key. The text comes from a peer: escape it for display.
 func (r Result) Exhausted() string {
-	what, id := string(r.Body), r.RefusedBy()
+	what, id := withoutOwners(string(r.Body)), r.RefusedBy()
 	name := id.Name()
 	if name == "" || what == "" {
 		return what
@@ -68,6 +71,18 @@ func (r Result) Exhausted() string {
 		what = "resources at fences"
 	}
 	return fmt.Sprintf("%s (limit %q; raise it with Admin.SetLimit)", what, name)
+}
+
+// withoutOwners replaces the advice that ends some refusals, which names the queue and the fair key with the most
+// dead tasks. Those may be another tenant's. The state machine cannot leave them out, because its answers are hashed.
+func withoutOwners(what string) string {
+	const advice = "; dead tasks count too"
+	limit, _, found := strings.Cut(what, advice+`, and queue "`)
+	if !found {
+		return what
+	}
+	return limit + advice + ": find them with 'clatter doctor', and free them with " +
+		"'clatter tasks redrive QUEUE --all' or 'clatter tasks purge QUEUE --all'"
 }
 
 // boundsBeforeVersion3 decodes the refusals of cluster versions 1 and 2, which have only a text.

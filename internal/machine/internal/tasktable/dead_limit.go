@@ -78,7 +78,7 @@ func (t *Table) hasTooManyDead(q *queue) bool {
 }
 
 // deadAdvice is appended to a refusal to which the queue's dead letters contribute. It names the fair key that has
-// the most.
+// the most. [command.Result.Exhausted] removes the names for callers, and relies on how the text begins.
 func (q *queue) deadAdvice() string {
 	ofKey := ""
 	if h := q.largestHolder(letterPool, fairkeys.ByWeight); h.Key != "" {
