@@ -16,6 +16,7 @@ package workqueue
 func FairKey(key string) TaskOption {
 	return func(s *spec) {
 		d := s.demand()
+		s.constrain(fairKeyOption, "FairKey", d.FairKey == key)
 		d.FairKey, d.HasFairKey = key, true
 	}
 }

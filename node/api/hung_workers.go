@@ -30,6 +30,11 @@ func (s *callerSession) hungWith() *abandonedTask {
 	return nil
 }
 
+// isOccupiedWith reports whether the session is alive, and has neither asked for nor finished a task since t.
+func (s *callerSession) isOccupiedWith(t *abandonedTask) bool {
+	return s.abandoned.Load() == t && s.reserving.Load() == 0 && s.cluster.Valid()
+}
+
 // noteIfHung logs and counts a stuck worker once.
 func (s *callerSession) noteIfHung() {
 	if t := s.hungWith(); t != nil {

@@ -59,10 +59,10 @@ func TestACancelledTaskKeepsItsPlaceUntilItsWorkerHasStopped(t *testing.T) {
 				}
 
 				next := cancel()
-				c.ok("RenewSession", `{"session":%q}`, s) // which promises nothing for the task
-				promise := task.promise()
+				c.ok("RenewSession", `{"session":%q}`, s) // for the last time
+				died := time.Now()
 				task = <-next
-				require.WithinRange(t, time.Now(), promise.Add(time.Second), promise.Add(3*time.Second))
+				require.WithinRange(t, time.Now(), died.Add(10*time.Second), died.Add(13*time.Second))
 
 				next = cancel()
 				for range 2 {

@@ -62,6 +62,11 @@ func (x *Executor) warn(kind string, j *Job, what, why string, attrs ...any) {
 	}
 }
 
+// LogDropped logs why an attempt that has succeeded has no result.
+func (x *Executor) LogDropped(j *Job, reason error) {
+	x.warn("dropped", j, "a task is done, but its result was dropped", reason.Error())
+}
+
 // LogDeath logs a dead task in the background, so a caller may hold a lock. cause is a fixed text.
 func (x *Executor) LogDeath(id queuetype.TaskID, attempt int, cause, err string) {
 	if x.deaths.Add(deathlog.Death{Queue: x.Name, Task: string(id), Attempt: attempt, Cause: cause, Err: err}) {

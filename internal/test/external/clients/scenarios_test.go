@@ -180,7 +180,7 @@ func (s scenario) requireEnd(ctx context.Context, t *testing.T, q *workqueue.Que
 	require.NoError(t, err, s.claim)
 	require.Equal(t, s.state, end.State, s.claim)
 	require.Contains(t, end.Err, s.err, s.claim)
-	if s.dropped && len(end.Value) > 0 { // in Go, SetResult gives the reason to the handler instead
+	if s.dropped {
 		require.ErrorContains(t, end.Into(new(any)), "its result was dropped", s.claim)
 		return
 	}
