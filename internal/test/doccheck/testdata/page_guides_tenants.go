@@ -53,6 +53,24 @@ func TestADeadTaskHoldsItsSuccessorsUntilTheReplay(t *testing.T) {
 	})
 }
 
+func TestATaskThatDiesOfPanicsIsNotOvertaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		openQueues(t, nodetest.Single(t))
+		post = func(context.Context, Delivery) (time.Duration, error) { panic("a bug") }
+		handle(t, deliveries, 4, deliverInOrder)
+
+		for range 2 {
+			_, err := deliveries.Submit(t.Context(), Delivery{}, workqueue.FairKey("a"), workqueue.OrderKey("a"), workqueue.MaxAttempts(2))
+			require.NoError(t, err)
+		}
+		time.Sleep(time.Minute)
+		stats, err := deliveries.KeyStats(t.Context(), "a")
+		require.NoError(t, err)
+		require.Equal(t, 1, stats.Dead)
+		require.Equal(t, 1, stats.Unstarted)
+	})
+}
+
 func TestAShutdownDuringTheLastAttemptPausesNoKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		openQueues(t, nodetest.Single(t))
