@@ -82,37 +82,45 @@ func onlyResults(err error, chosen func(*executor.Job) bool) (only bool) {
 	return false
 }
 
-// shareOf returns what the error of a batch handler means for a task that has no outcome of its own. The handler
+// shares returns what the error of a batch handler means for each task that has no outcome of its own. The handler
 // may not have reached that task, so it is done only if it has a result. The refusal of a single value kills only
 // the task that it belongs to, and the others are retried. A refused type would stop each of them again.
-func (c *batchCall) shareOf(m *member, err error) (share error) {
+func (c *batchCall) shares(err error) (share func(*member) error) {
+	share = func(*member) error { return err }
 	if err == nil {
-		return nil
+		return share
 	}
-	share = err
 	defer func() { _ = recover() }() // the error's methods are the user's
 
+	jobs := make(map[*executor.Job]bool, len(c.members))
+	for _, m := range c.members {
+		jobs[m.job] = true
+	}
 	_, ofType := errors.AsType[typeError](err)
-	if onlyResults(err, c.has) {
-		switch said := m.said(); {
-		case said.result != nil || said.dropped != nil:
-			return nil
-		case ofType:
-			return Dead(err)
+
+	if onlyResults(err, func(j *executor.Job) bool { return jobs[j] }) {
+		return func(m *member) error {
+			switch said := m.said(); {
+			case said.result != nil || said.dropped != nil:
+				return nil
+			case ofType:
+				return Dead(err)
+			}
+			return err
 		}
-		return err
 	}
 
 	refusal, refused := errors.AsType[*refusalError](err)
-	if !refused || ofType || refusal.job == m.job || len(c.members) == 1 || hasOwnOutcome(err, refusal) {
-		return err
+	if !refused || ofType || len(c.members) == 1 || hasOwnOutcome(err, refusal) {
+		return share
 	}
-	return errors.New(err.Error()) // without the effect of Dead
-}
-
-// has reports whether a job is part of the call.
-func (c *batchCall) has(j *executor.Job) bool {
-	return slices.ContainsFunc(c.members, func(m *member) bool { return m.job == j })
+	retried := errors.New(err.Error()) // without the effect of Dead
+	return func(m *member) error {
+		if m.job == refusal.job {
+			return err
+		}
+		return retried
+	}
 }
 
 // hasOwnOutcome reports whether the handler has chosen an outcome that goes before that of the refusal in err.

@@ -13,7 +13,7 @@ func TestACancelledReservationKeepsItsOrderKeyWhileItsOwnerStops(t *testing.T) {
 	for name, c := range map[string]struct{ reserved, nackAfter, free time.Duration }{
 		"until Nack":           {time.Hour, 3 * time.Second, 3 * time.Second},
 		"until its time is up": {5 * time.Second, time.Hour, 5 * time.Second},
-		"for one Lease":        {time.Hour, time.Hour, lease},
+		"beyond one Lease":     {time.Hour, 4 * lease, 4 * lease},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
