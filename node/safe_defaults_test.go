@@ -34,7 +34,7 @@ func TestADirThatSeemsUnprocessedIsUsedOnlyIfItExists(t *testing.T) {
 	}
 }
 
-func TestOnlyLocalhostGetsWholeNamesInTheReport(t *testing.T) {
+func TestTheReportHidesWholeNamesFromEveryone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, ctx := nodetest.Single(t), t.Context()
 		_, err := n.Mutex("invoice/ada").Lock(ctx)
@@ -52,11 +52,11 @@ func TestOnlyLocalhostGetsWholeNamesInTheReport(t *testing.T) {
 			n.Handler().ServeHTTP(w, r)
 			return w.Body.String()
 		}
-		remote, local := report("10.0.0.9:1"), report("127.0.0.1:1")
-		require.NotContains(t, remote, "ada")
-		for _, class := range []string{"invoice", "uploads", "tenant"} {
-			require.Contains(t, remote, class+"/(hidden)")
-			require.Contains(t, local, class+"/ada")
+		for _, from := range []string{"10.0.0.9:1", "127.0.0.1:1"} {
+			require.NotContains(t, report(from), "ada", from)
+			for _, class := range []string{"invoice", "uploads", "tenant"} {
+				require.Contains(t, report(from), class+"/(hidden)", from)
+			}
 		}
 	})
 }

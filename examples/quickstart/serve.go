@@ -32,8 +32,8 @@ func (c *cluster) serve(ctx context.Context, port int) error {
 		return fmt.Errorf("dashboard: %w", err)
 	}
 
-	// Everyone who can reach the port may do everything. A real service checks who asks.
-	dashboard := ui.Handler(host, ui.Config{Authorize: ui.AllowAll, LoopbackOnly: true, Record: true})
+	// Everyone who has the printed link may do everything. A real service asks its own login.
+	dashboard := ui.Handler(host, ui.Config{Authorize: ui.AllowKey, Record: true})
 	server := &http.Server{Handler: dashboard, ReadHeaderTimeout: 10 * time.Second}
 
 	var wg sync.WaitGroup
@@ -42,7 +42,7 @@ func (c *cluster) serve(ctx context.Context, port int) error {
 	defer stop(nil)
 	wg.Go(func() { stop(server.Serve(listener)) })
 	say("serving on %v; Ctrl-C stops", c.addrs())
-	say("the dashboard is at http://%s/", listener.Addr())
+	say("the dashboard is at %s", ui.Link("http://"+listener.Addr().String()+"/"))
 
 	err = c.failNowAndThen(running, host)
 	if ctx.Err() != nil {

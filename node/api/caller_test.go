@@ -39,6 +39,10 @@ func TestOnlyLocalProgramsAreServedWithoutCredentials(t *testing.T) {
 			func(r *http.Request) { r.Host = "localhost.example:80" },
 			func(r *http.Request) { r.Header.Set("Origin", "null") },
 			func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") },
+			func(r *http.Request) { r.Header.Set("X-Forwarded-Proto", "https") },
+			func(r *http.Request) { r.Header.Set("X-Forwarded-Host", "shop.example") },
+			func(r *http.Request) { r.Header.Set("Via", "1.1 proxy") },
+			func(r *http.Request) { r.Proto, r.ProtoMinor = "HTTP/1.0", 0 },
 		} {
 			c.fails("unauthenticated", "Put", `{"key":"k"}`)
 		}

@@ -45,7 +45,7 @@ func diagnosed(t *testing.T, n *node.Node) (text string) {
 
 func overviewOf(dashboard http.Handler) string {
 	w := httptest.NewRecorder()
-	dashboard.ServeHTTP(w, localRequest(context.Background(), "/_clatter/api/overview"))
+	dashboard.ServeHTTP(w, localRequest(context.Background(), ui.Link("/_clatter/api/overview")))
 	return w.Body.String()
 }
 

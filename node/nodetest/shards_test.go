@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,7 +51,8 @@ func TestDoctorAndTheDashboardReportShardsWithoutListingTheirLocks(t *testing.T)
 		dashboard := ui.Handler(n, ui.Config{})
 		get := func(view string) string {
 			w := httptest.NewRecorder()
-			dashboard.ServeHTTP(w, localRequest(t.Context(), "/_clatter/api/"+view))
+			name, query, _ := strings.Cut(view, "?")
+			dashboard.ServeHTTP(w, localRequest(t.Context(), ui.Link("/_clatter/api/"+name)+"&"+query))
 			require.Equal(t, http.StatusOK, w.Code)
 			return w.Body.String()
 		}

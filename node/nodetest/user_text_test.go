@@ -222,11 +222,11 @@ func TestTheHandlerShowsNoKeys(t *testing.T) {
 		})
 		require.NoError(t, err)
 		require.NoError(t, check(ctx), "a free lock is listed too")
-		require.Contains(t, handlerPage(t, n, "/report"), `"name":"invoice/42"`)
+		require.Contains(t, handlerPage(t, n, "/report"), `"name":"invoice/(hidden)"`)
 	})
 }
 
-// localRequest is a request from this machine, which is shown whole names.
+// localRequest is a request from this machine.
 func localRequest(ctx context.Context, path string) *http.Request {
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+path, nil)
 	r.RemoteAddr = "127.0.0.1:40000"

@@ -133,17 +133,14 @@ func (d *dashboard) serveAction(w http.ResponseWriter, r *http.Request, name str
 	writeJSON(w, http.StatusOK, map[string]string{"message": message})
 }
 
-// admitAction checks where a request comes from and who sends it, and reads its arguments.
+// admitAction checks which page has sent a request, and reads its arguments.
 func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request, maxBytes int64) (args arguments, err error) {
-	if err := d.origins.Check(r); err != nil {
-		return args, fmt.Errorf("%w: %v", errForbidden, err)
+	if err := d.checkOrigin(w, r); err != nil {
+		return args, err
 	}
 	// Another site cannot send this type without a preflight, even in a browser that omits Origin.
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return args, fmt.Errorf("%w: an action needs Content-Type: application/json", errForbidden)
-	}
-	if err := d.authorize(r, Operate); err != nil {
-		return args, err
 	}
 	timed, stop := ingress.Body(w, r)
 	defer stop()

@@ -5,9 +5,9 @@
 //
 // The pages are embedded, update every second and request nothing from other hosts.
 //
-// By default the dashboard answers only on localhost, is read-only, and hides values and payloads.
-// Behind your own authentication, [Config.Authorize] admits other machines, and enables values and
-// actions.
+// By default the dashboard is read-only, hides values and payloads, and needs a random key of the process.
+// When it refuses a visitor, it logs a [Link] that has the key. [Config.Authorize] replaces the key with your
+// own authentication, and enables values and actions.
 //
 // # Requests
 //
@@ -15,7 +15,8 @@
 // that is slow to load refreshes less often, down to every 10 s, and a hidden tab makes no requests.
 // The JSON below _clatter/ is private to the pages; scripts should use the command line or Node.Handler.
 //
-// An action is a JSON POST that must pass [http.CrossOriginProtection]. The content security policy
+// An action is a JSON POST that must pass [http.CrossOriginProtection]. On plain HTTP behind a proxy, its Origin
+// may also match X-Forwarded-Host, or a Host without a port. The content security policy
 // allows no inline script or style and no framing, and names are only ever shown as text.
 //
 // The texts of a task search travel in the header Clatter-Search, because proxies log URLs. Behind a proxy that

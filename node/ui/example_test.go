@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"log"
 	"net/http"
+	"net/http/cookiejar"
 	"net/http/httptest"
 
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/ui"
 )
 
-// The dashboard is mounted below a path of your own server. By default it is read-only, and answers only on
-// localhost.
+// The dashboard is mounted below a path of your own server. By default it is read-only, and a visitor needs the
+// link with the key, which it logs when it refuses one.
 func Example() {
 	err := node.Run(context.Background(), node.Config{}, func(ctx context.Context, n *node.Node) error {
 		mux := http.NewServeMux()
@@ -20,11 +21,15 @@ func Example() {
 
 		server := httptest.NewServer(mux)
 		defer server.Close()
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/clatter/", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, ui.Link(server.URL+"/clatter/"), nil)
 		if err != nil {
 			return err
 		}
-		page, err := server.Client().Do(request)
+		browser := server.Client()
+		if browser.Jar, err = cookiejar.New(nil); err != nil { // the link leaves the key in a cookie
+			return err
+		}
+		page, err := browser.Do(request)
 		if err != nil {
 			return err
 		}

@@ -28,8 +28,8 @@ func uiCommand(a *app) *cobra.Command {
 		Short: "Serve the dashboard on loopback",
 		Long: `Serve the dashboard on loopback until interrupted. It needs no quorum.
 
-It is read-only and hides values and payloads, unless flags say otherwise. There is
-no login, so every user of this machine has the same access.`,
+It is read-only and hides values and payloads, unless flags say otherwise. A visitor
+needs the printed link, which has a random key that is valid until the command ends.`,
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,7 +50,7 @@ no login, so every user of this machine has the same access.`,
 			handler := ui.Handler(n, ui.Config{Authorize: dashboardAccess(showValues, allowActions), LoopbackOnly: true, Record: true, Logger: log})
 			ctx, stop := agent.ServeHTTP(cmd.Context(), listener, handler, log)
 			defer stop()
-			url := "http://" + listener.Addr().String() + "/"
+			url := ui.Link("http://" + listener.Addr().String() + "/")
 			if err := a.printLine(map[string]string{"url": url}, "The dashboard is at %s (press Ctrl-C to stop)", url); err != nil {
 				return err
 			}
@@ -82,15 +82,19 @@ func loopbackAddr(listen string) (netip.AddrPort, error) {
 	ip, err := netip.ParseAddr(host)
 	if err != nil || !ip.IsLoopback() {
 		return netip.AddrPort{}, errors.New(
-			"the dashboard has no login, so it is served only on loopback: use 127.0.0.1, and an SSH tunnel from other machines")
+			"the dashboard has no TLS, so it is served only on loopback: use 127.0.0.1, and an SSH tunnel from other machines")
 	}
 	return netip.AddrPortFrom(ip, port), nil
 }
 
+// dashboardAccess grants a visitor with the key what the flags allow.
 func dashboardAccess(showValues, allowActions bool) func(*http.Request, ui.Permission) error {
-	return func(_ *http.Request, p ui.Permission) error {
+	return func(r *http.Request, p ui.Permission) error {
+		if err := ui.AllowKey(r, p); err != nil {
+			return err
+		}
 		switch {
-		case p == ui.ReadValues && showValues, p == ui.Operate && allowActions:
+		case p == ui.View, p == ui.ReadValues && showValues, p == ui.Operate && allowActions:
 			return nil
 		case p == ui.ReadValues:
 			return errors.New("start clatter ui with --show-values")

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/clatter-go/clatter/node/ui"
 )
 
-func TestTheDashboardIsServedOnlyToLoopbackNames(t *testing.T) {
+func TestTheDashboardNeedsItsLinkAndALoopbackName(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	p := shared(t).start(t, "ui", "--listen=0", "-o=json")
@@ -21,11 +22,16 @@ func TestTheDashboardIsServedOnlyToLoopbackNames(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(p.Stdout.String()), &served))
 	require.Contains(t, served.URL, "http://127.0.0.1:")
 
-	status, page := fetch(t, served.URL, "")
+	base, query, _ := strings.Cut(served.URL, "?")
+	status, page := fetch(t, base, "")
+	require.Equal(t, http.StatusForbidden, status)
+	require.Contains(t, page, "open the link")
+
+	status, page = fetch(t, base+"_clatter/index.html?"+query, "")
 	require.Equal(t, http.StatusOK, status)
 	require.Contains(t, page, "<title>clatter</title>")
 	eventually(t, "the overview has the agent", func() bool {
-		_, overview := fetch(t, served.URL+"_clatter/api/overview", "")
+		_, overview := fetch(t, base+"_clatter/api/overview?"+query, "")
 		return json.Valid([]byte(overview)) && strings.Contains(overview, `"n1"`)
 	})
 	status, _ = fetch(t, served.URL, "rebound.example")
@@ -51,8 +57,10 @@ func TestTheDashboardGrantsOnlyWhatItsFlagsSay(t *testing.T) {
 	for _, values := range []bool{false, true} {
 		for _, actions := range []bool{false, true} {
 			authorize := dashboardAccess(values, actions)
-			require.Equal(t, values, authorize(nil, ui.ReadValues) == nil)
-			require.Equal(t, actions, authorize(nil, ui.Operate) == nil)
+			for p, want := range map[ui.Permission]bool{ui.View: true, ui.ReadValues: values, ui.Operate: actions} {
+				require.Equal(t, want, authorize(httptest.NewRequest(http.MethodGet, ui.Link("/"), nil), p) == nil, p)
+				require.Error(t, authorize(httptest.NewRequest(http.MethodGet, "/", nil), p), p)
+			}
 		}
 	}
 }

@@ -84,6 +84,7 @@ async function refresh(routine) {
 
 function notices() {
   const {status: s, offline} = state;
+  if (offline?.status === 403) return notice('bad', 'Access refused.', offline.message);
   if (offline) return notice('bad', 'Disconnected.', offline.message, s && ` This page shows the state at ${clock(s.time)}.`);
   if (!s) return null;
   return [
@@ -101,7 +102,7 @@ function notices() {
 }
 
 function health(s) {
-  if (state.offline) return badge('Disconnected', 'bad');
+  if (state.offline) return badge(state.offline.status === 403 ? 'Access refused' : 'Disconnected', 'bad');
   if (!s.quorum) return badge('No quorum', 'bad');
   return s.tolerates ? badge(`Quorum · tolerates ${plural(s.tolerates, 'failure')}`, 'good') : badge('Quorum · no failure tolerated', 'warn');
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node/ui"
 )
 
 const patience = time.Minute
@@ -50,7 +52,8 @@ func newTab(t *testing.T, base string) *tab {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.UserDataDir(profile),
 		chromedp.Headless, chromedp.DisableGPU, chromedp.NoFirstRun, chromedp.NoSandbox, // CI runs as root
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
-		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-sync", true))
+		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-sync", true),
+		chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", "MAP "+proxyName+" "+proxyIP))
 	allocator, stopBrowser := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, closeTab := chromedp.NewContext(allocator)
 
@@ -148,7 +151,7 @@ func (b *tab) gone(selector, text string) {
 func (b *tab) open(route string) {
 	b.t.Helper()
 	if b.text("location.href") == "about:blank" {
-		b.do(chromedp.Navigate(b.base + "#/" + route))
+		b.do(chromedp.Navigate(ui.Link(b.base) + "#/" + route))
 	} else {
 		b.text(script("location.hash = %s", "#/"+route))
 	}

@@ -43,15 +43,16 @@ func startCluster(t *testing.T, size int) []*node.Node {
 	return nodes
 }
 
-// serve serves the dashboard below a prefix, and returns its URL.
+const mount = "/admin/cluster/"
+
+// serve serves the dashboard below mount, and returns its URL.
 func serve(t *testing.T, n *node.Node, cfg ui.Config) string {
-	const prefix = "/admin/cluster/"
 	cfg.Logger, cfg.LoopbackOnly = quiet, true
 	mux := http.NewServeMux()
-	mux.Handle(prefix, ui.Handler(n, cfg))
+	mux.Handle(mount, ui.Handler(n, cfg))
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
-	return server.URL + prefix
+	return server.URL + mount
 }
 
 // background runs f until the test ends. Its error is that of the end.
