@@ -71,9 +71,9 @@ func TestIncurableErrorRepeatsNoWork(t *testing.T) {
 		dropped  bool
 	}
 	tests := map[string]test{
-		"refused result": {func(a attempt) error { return a.SetResult(lossyValue{}) }, "done", 1, true},
-		"large result":   {func(a attempt) error { return a.SetResult(oversized) }, "done", 1, true},
-		"wrapped":        {func(a attempt) error { return errors.Join(fmt.Errorf("end: %w", a.SetResult(oversized))) }, "done", 1, true},
+		"refused result": {func(a attempt) error { return a.SetResult(lossyValue{}) }, "dead", 1, false},
+		"large result":   {func(a attempt) error { return a.SetResult(oversized) }, "dead", 1, false},
+		"wrapped":        {func(a attempt) error { return errors.Join(fmt.Errorf("end: %w", a.SetResult(oversized))) }, "dead", 1, false},
 		"ignored":        {func(a attempt) error { _ = a.SetResult(oversized); return nil }, "done", 1, true},
 		"replaced": {func(a attempt) error {
 			if a.SetResult(oversized) == nil {
@@ -81,8 +81,8 @@ func TestIncurableErrorRepeatsNoWork(t *testing.T) {
 			}
 			return a.SetResult("a reference")
 		}, "done", 1, false},
-		"joined with a failure": {func(a attempt) error { return errors.Join(errBounced, a.SetResult(oversized)) }, "dead", 3, false},
-		"declared dead":         {func(a attempt) error { return workqueue.Dead(a.SetResult(oversized)) }, "dead", 1, false},
+		"joined with a failure": {func(a attempt) error { return errors.Join(errBounced, a.SetResult(oversized)) }, "dead", 1, false},
+		"another error":         {func(a attempt) error { _ = a.SetResult(oversized); return errBounced }, "dead", 3, false},
 		"refused checkpoint":    {func(a attempt) error { return a.Checkpoint(lossyValue{}) }, "dead", 1, false},
 		"large checkpoint":      {func(a attempt) error { return fmt.Errorf("save: %w", a.Checkpoint(oversized)) }, "dead", 1, false},
 		"refused payload":       {func(a attempt) error { return a.submit(lossyValue{}) }, "dead", 1, false},
@@ -175,8 +175,8 @@ func TestRefusalInBatchFinishesNoTaskThatWasNotReached(t *testing.T) {
 		states string
 		runs   [3]int
 	}{
-		"large result":     {func(t *workqueue.Task[int]) error { return t.SetResult(oversized) }, "done done done ", [3]int{1, 1, 1}},
-		"refused type":     {func(t *workqueue.Task[int]) error { return t.SetResult(lossyValue{}) }, "done done dead ", [3]int{1, 1, 0}},
+		"large result":     {func(t *workqueue.Task[int]) error { return t.SetResult(oversized) }, "done dead done ", [3]int{2, 1, 1}},
+		"refused type":     {func(t *workqueue.Task[int]) error { return t.SetResult(lossyValue{}) }, "dead dead dead ", [3]int{1, 1, 0}},
 		"large checkpoint": {func(t *workqueue.Task[int]) error { return t.Checkpoint(oversized) }, "done dead done ", [3]int{2, 1, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
