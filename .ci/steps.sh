@@ -83,7 +83,7 @@ sqlite_tests() {
 }
 
 # These packages of internal/test/external need nothing but Go. rig_tests [FLAG]... tests them.
-rigs=(./costtest ./fleettest ./modeltest ./scale ./soak/...)
+rigs=(./costtest ./fleettest ./modeltest ./scale ./soak/... ./valuetest)
 rig_tests() { go -C internal/test/external test -vet=off -count=1 -timeout 2h "$@" "${rigs[@]}"; }
 
 tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
