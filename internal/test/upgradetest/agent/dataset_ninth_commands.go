@@ -38,6 +38,12 @@ func (s *rawSession) send(op command.Op, body command.Message) []byte {
 	return r.Body
 }
 
+// renew keeps the session eligible for tasks. Whatever its TTL, it gets none 3 s after its last renewal.
+func (s *rawSession) renew() {
+	renewal := command.Encode(&command.KeepAlive{Sessions: []command.SessionID{s.id}})
+	must(s.d.send(command.Cmd{Op: command.OpKeepAlive, Body: renewal}))
+}
+
 // sendJoinedWrites appends under a once key, in one command with a write whose condition fails.
 func sendJoinedWrites(d *dataset) {
 	part := func(kind command.KeyOpKind, checks ...command.Check) []byte {
@@ -71,7 +77,11 @@ func fillRaises(d *dataset) {
 	session.send(command.OpWant, &command.Want{Queue: name, N: 1, Raise: true})
 	for _, more := range []uint64{1, 0} {
 		var claims command.Assignment
-		check(command.Decode(must(d.query(command.Query{Kind: command.QueryClaims, Session: session.id, Name: name})).Body, &claims))
+		eventually("a claim", func() bool {
+			session.renew()
+			check(command.Decode(must(d.query(command.Query{Kind: command.QueryClaims, Session: session.id, Name: name})).Body, &claims))
+			return len(claims.Tasks) > 0
+		})
 		expectEqual("claims", len(claims.Tasks), 1)
 
 		task := claims.Tasks[0]
