@@ -30,7 +30,7 @@ var (
 	// ErrSnoozed matches the errors that [Snooze] returns, so that hooks and middleware can tell them from failures.
 	ErrSnoozed = queuetype.ErrSnoozed
 	// ErrDead matches the errors that [Dead] returns, and a handler that returns or wraps it ends its task
-	// likewise. So does a queue's refusal of an invalid payload, result, checkpoint or argument, which no retry can cure.
+	// likewise. So does the refusal of a result or a checkpoint, which no retry can cure.
 	// The plain error of a last attempt does not match it, although its task dies too; see [Task].LastAttempt.
 	ErrDead = executor.ErrDead
 	// ErrDiscarded matches the errors that [Discard] returns, and a handler that returns or wraps it ends its task likewise.

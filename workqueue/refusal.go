@@ -8,27 +8,19 @@ import (
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
-// An error that no retry can cure repeats no work, so a handler that returns one ends its task as dead. That holds
-// for a refused result too: the task cannot count as done, because the handler may have returned before its work.
+// A result or checkpoint that is refused would be refused in every attempt, so a handler that returns the refusal
+// ends its task as dead. The task cannot count as done, because the handler may have returned before its work.
 
-// refusalError is an invalid payload, result, checkpoint, option or other argument. It has the effect of [Dead].
+// refusalError is the refusal of a result or a checkpoint. It has the effect of [Dead].
 type refusalError struct {
 	dead error
-	job  *executor.Job // whose value it is; nil if that is unknown
+	job  *executor.Job // whose value it is
 }
 
 func (e *refusalError) Error() string { return e.dead.Error() }
 func (e *refusalError) Unwrap() error { return e.dead }
 
-// incurable marks an [*InvalidError], which every attempt of a handler would get again. It leaves other errors alone.
-func incurable(err error) error {
-	if _, invalid := errors.AsType[*InvalidError](err); !invalid {
-		return err
-	}
-	return &refusalError{dead: Dead(err)}
-}
-
-// incurable is the function of that name for a value of this attempt.
+// incurable marks the refusal of a value of this attempt.
 func (t *taskState) incurable(err error) error { return &refusalError{dead: Dead(err), job: t.job} }
 
 // typeError says that no value of a type can be encoded, so it concerns every task of a batch.

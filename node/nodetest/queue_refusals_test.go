@@ -85,10 +85,9 @@ func TestIncurableErrorRepeatsNoWork(t *testing.T) {
 		"another error":         {func(a attempt) error { _ = a.SetResult(oversized); return errBounced }, "dead", 3, false},
 		"refused checkpoint":    {func(a attempt) error { return a.Checkpoint(lossyValue{}) }, "dead", 1, false},
 		"large checkpoint":      {func(a attempt) error { return fmt.Errorf("save: %w", a.Checkpoint(oversized)) }, "dead", 1, false},
-		"refused payload":       {func(a attempt) error { return a.submit(lossyValue{}) }, "dead", 1, false},
-		"large payload":         {func(a attempt) error { return a.submit(oversized) }, "dead", 1, false},
-		"invalid option":        {func(a attempt) error { return a.submit(1, workqueue.Priority(10)) }, "dead", 1, false},
-		"retry on request":      {func(a attempt) error { return workqueue.RetryAfter(0, a.submit(oversized)) }, "dead", 3, false},
+		"refused payload":       {func(a attempt) error { return a.submit(lossyValue{}) }, "dead", 3, false},
+		"invalid option":        {func(a attempt) error { return a.submit(1, workqueue.Priority(10)) }, "dead", 3, false},
+		"retry on request":      {func(a attempt) error { return workqueue.RetryAfter(0, a.SetResult(oversized)) }, "dead", 3, false},
 		"full queue":            {func(a attempt) error { _ = a.submit(1); return a.submit(2) }, "dead", 3, false},
 	}
 
