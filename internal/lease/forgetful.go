@@ -22,8 +22,8 @@ func (t terms) grantedBy(answer *command.Result) (terms, error) {
 		return t, fmt.Errorf("%w: %w", errMalformed, err)
 	}
 
-	if f.MaxTTL > 0 {
-		t.ttl = min(t.ttl, time.Duration(f.MaxTTL))
+	if most := time.Duration(f.MaxTTL); most > 0 && most < t.ttl {
+		t.ttl, t.shortened = most, true
 	}
 	t.holdsFrom = time.Now().Add(time.Duration(f.Wait))
 	return t, nil

@@ -99,6 +99,26 @@ func TestALoneNodeInMemoryDelaysOnlyHoldsAndShortensOnlyOthersLeases(t *testing.
 	})
 }
 
+func TestAShortenedSessionThatHasExpiredFreesItsLocks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := loneWithCallers(t, "", asLightClient)
+		s, err := c.Node(1).Session(t.Context(), time.Hour)
+		require.NoError(t, err)
+		_, err = c.Node(1).Mutex("m").Lock(t.Context(), lock.WithSession(s))
+		require.NoError(t, err)
+
+		c.Isolate(1)
+		time.Sleep(20 * time.Second)
+		require.True(t, s.Expired())
+		c.Heal()
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		_, err = c.Node(2).Mutex("m").Lock(ctx)
+		require.NoError(t, err)
+	})
+}
+
 func TestALoneNodeThatNoCallerOutlivesGrantsAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
