@@ -3,6 +3,9 @@ package nodetest_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -106,5 +109,24 @@ func TestRepeatedOptionOfOtherCallsErasesNoConstraint(t *testing.T) {
 		require.Error(t, do("5"))
 		require.ErrorAs(t, do("5"), new(*once.ResultError))
 		require.ErrorIs(t, do("6"), once.ErrKeyReused)
+	})
+}
+
+func TestOwnInputReplacesThatOfOnceHandler(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		statusOfOtherBody := func(key string, opts ...once.Option) (status int) {
+			h := once.Handler(n, func(*http.Request) string { return "" }, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), opts...)
+			for _, body := range []string{"nonce 1", "nonce 2"} {
+				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(body))
+				r.Header.Set(once.KeyHeader, key)
+				h.ServeHTTP(w, r)
+				status = w.Code
+			}
+			return status
+		}
+		require.Equal(t, http.StatusUnprocessableEntity, statusOfOtherBody("a"))
+		require.Equal(t, http.StatusOK, statusOfOtherBody("b", once.Input([]byte("any body"))))
 	})
 }
