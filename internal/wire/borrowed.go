@@ -29,8 +29,12 @@ func newCodecMethod[I any](name string, lookUp func(reflect.Type) (reflect.Metho
 	return &codecMethod{name, reflect.TypeFor[I](), lookUp}
 }
 
-var marshalText = newCodecMethod[encoding.TextMarshaler]("MarshalText",
-	func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("MarshalText") })
+var (
+	marshalText = newCodecMethod[encoding.TextMarshaler]("MarshalText",
+		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("MarshalText") })
+	unmarshalText = newCodecMethod[encoding.TextUnmarshaler]("UnmarshalText",
+		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("UnmarshalText") })
+)
 
 // msgpackMethods are the methods of [pairs], in the same order.
 var msgpackMethods = [][2]*codecMethod{{
@@ -49,9 +53,7 @@ var msgpackMethods = [][2]*codecMethod{{
 	newCodecMethod[encoding.BinaryUnmarshaler]("UnmarshalBinary",
 		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("UnmarshalBinary") }),
 }, {
-	marshalText,
-	newCodecMethod[encoding.TextUnmarshaler]("UnmarshalText",
-		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("UnmarshalText") }),
+	marshalText, unmarshalText,
 }}
 
 // jsonMarshalers are in the order in which encoding/json prefers them.
@@ -63,6 +65,15 @@ var jsonMarshalers = []*codecMethod{
 	newCodecMethod[encoding.TextAppender]("AppendText",
 		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("AppendText") }),
 	marshalText,
+}
+
+// jsonUnmarshalers are in the order in which encoding/json prefers them.
+var jsonUnmarshalers = []*codecMethod{
+	newCodecMethod[jsonv2.UnmarshalerFrom]("UnmarshalJSONFrom",
+		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("UnmarshalJSONFrom") }),
+	newCodecMethod[json.Unmarshaler]("UnmarshalJSON",
+		func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("UnmarshalJSON") }),
+	unmarshalText,
 }
 
 // declaredBy reports whether the method of t or *t is in the program's source. To reflect, a promoted method looks the

@@ -164,7 +164,7 @@ func (c *formConverter) visitLeaf(f *formPlan) error {
 	ok := true
 	switch data := content(value); {
 	case f.isString:
-		ok = looksLikeText(data) || (len(value) == c.size && mayBePrintedString(data))
+		ok = looksLikeText(data) || isTextWithControls(data) || (len(value) == c.size && mayBePrintedString(data))
 	case way(f.leaf, 1) == wayText:
 		converted, ok = toTextForm(data, wasString, f.leaf)
 	default:
@@ -191,11 +191,19 @@ func looksLikeText(b []byte) bool {
 	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return isControl(r) && r != '\x1b' })
 }
 
+// hasBinarySize reports whether b is as long as the binary form of a UUID or of a type of net/netip.
+func hasBinarySize(b []byte) bool { return slices.Contains([]int{4, 5, 6, 16, 17, 18}, len(b)) }
+
+// isTextWithControls reports whether b is UTF-8 whose control characters are those of logs and records, such as
+// separators. Other binary forms have lower bytes, as their versions, signs and lengths.
+func isTextWithControls(b []byte) bool {
+	return !hasBinarySize(b) && utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < '\a' })
+}
+
 // mayBePrintedString reports whether bare bytes may be a string that is not UTF-8. [Print] shows that as bytes, and an
-// operator can store it again without any mark. Most binary forms have control bytes, and the others have the sizes of
-// UUIDs and of the types of net/netip.
+// operator can store it again without any mark. Most binary forms have control bytes, and the others have known sizes.
 func mayBePrintedString(b []byte) bool {
-	return !slices.Contains([]int{4, 5, 6, 16, 17, 18}, len(b)) && looksLikeText(bytes.ToValidUTF8(b, []byte("?")))
+	return !hasBinarySize(b) && looksLikeText(bytes.ToValidUTF8(b, []byte("?")))
 }
 
 // toTextForm returns the encoding of data for a t that is stored as text, or nil if it stays as it is.

@@ -109,6 +109,8 @@ func TestAFieldOfAnotherTypeArrivesRightOrIsRefused(t *testing.T) {
 		{sent: "\xff\x00", want: "\xff\x00"},
 		{sent: "\xff\x00", want: []byte("\xff\x00")},
 		{sent: []byte("é\t\x1b[0m\r\n"), want: "é\t\x1b[0m\r\n"},
+		{sent: []byte("one\x1ftwo\b\u0092"), want: "one\x1ftwo\b\u0092"},
+		{addr("10.20.30.40"), "", isBinary},
 		{sent: string(id[:]), want: binaryUUID(id)},
 		{sent: binaryUUID(id), want: id[:]},
 		{sent: addr("58.58.49.49"), want: addr("58.58.49.49")},

@@ -95,7 +95,11 @@ func jsonPlanOf(v reflect.Value) *jsonPlan {
 
 // jsonMarshalerOf returns the method of receiver that encoding/json calls, or nil.
 func jsonMarshalerOf(receiver reflect.Type) *codecMethod {
-	for _, method := range jsonMarshalers {
+	return firstMethod(jsonMarshalers, receiver)
+}
+
+func firstMethod(methods []*codecMethod, receiver reflect.Type) *codecMethod {
+	for _, method := range methods {
 		if receiver.Implements(method.iface) {
 			return method
 		}
@@ -105,15 +109,12 @@ func jsonMarshalerOf(receiver reflect.Type) *codecMethod {
 
 func newJSONPlan(t, receiver reflect.Type) *jsonPlan {
 	p := &jsonPlan{}
-	if method := jsonMarshalerOf(receiver); method != nil {
+	encoder := jsonMarshalerOf(receiver)
+	p.dropBeside(t, encoder, "written")
+	p.dropBeside(t, firstMethod(jsonUnmarshalers, reflect.PointerTo(t)), "read")
+
+	if encoder != nil {
 		p.ownMethod = true
-		l := method.loanTo(t)
-		for _, f := range l.beside {
-			if !isLeftOutOfJSON(f) {
-				p.drop(f, `%v is written as what it embeds alone, so %s would be lost: give the embedded %s a field name, `+
-					`or the type its own %s, or tag the other fields with json:"-"`, t, f.Name, l.lenders[0].Name, method.name)
-			}
-		}
 	} else if t.Kind() == reflect.Struct {
 		p.addWritten(t, p.collect(t, nil, nil))
 		if t.NumField() == 0 && receiver.Implements(reflect.TypeFor[error]()) { // as context.DeadlineExceeded
@@ -121,6 +122,20 @@ func newJSONPlan(t, receiver reflect.Type) *jsonPlan {
 		}
 	}
 	return p
+}
+
+// dropBeside drops the fields of t that a promoted method cannot see. method may be nil.
+func (p *jsonPlan) dropBeside(t reflect.Type, method *codecMethod, verb string) {
+	if method == nil {
+		return
+	}
+	l := method.loanTo(t)
+	for _, f := range l.beside {
+		if !isLeftOutOfJSON(f) {
+			p.drop(f, `%v is %s as what it embeds alone, so %s would be lost: give the embedded %s a field name, `+
+				`or the type its own %s, or tag the other fields with json:"-"`, t, verb, f.Name, l.lenders[0].Name, method.name)
+		}
+	}
 }
 
 func (p *jsonPlan) drop(f reflect.StructField, format string, args ...any) {

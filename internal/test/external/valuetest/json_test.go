@@ -67,6 +67,31 @@ func TestATypeWithMethodsOnlyForJSONNeedsTheWrapper(t *testing.T) {
 	})
 }
 
+// Limits only decodes itself, to fill in a default.
+type Limits struct{ Retries int }
+
+func (l *Limits) UnmarshalJSON(b []byte) error {
+	type plain Limits
+	l.Retries = 3
+	return json.Unmarshal(b, (*plain)(l))
+}
+
+func TestJSONRefusesTheFieldsBesideAnEmbeddedDecoder(t *testing.T) {
+	type embeds struct {
+		Limits
+		Customer string
+	}
+	type named struct {
+		Limits   Limits
+		Customer string
+	}
+	run(t, func(r *rig) {
+		refused(r, inJSON(embeds{Limits{5}, "ada"}), nameTheField)
+		arrives(r, inJSON(named{Limits{5}, "ada"}))
+		arrives(r, inJSON(struct{ Limits }{Limits{5}}))
+	})
+}
+
 func TestTheMethodsAndTagsOfJSONv2Arrive(t *testing.T) {
 	type address struct{ City string }
 	type tagged struct {
