@@ -29,15 +29,14 @@ func (l *lastContents) ReadFile(name string) ([]byte, error) {
 		delete(l.read, name)
 	case known:
 		return previous, nil
-	case !isWithheld(err):
+	case isShortage(err):
 		l.incomplete = true
 	}
 	return text, err
 }
 
-// isWithheld reports whether an error is how a sandbox hides a file. Waiting for that file would leave the node
-// without any limit.
-func isWithheld(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
-		errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.EINVAL)
+// isShortage reports whether an error is likely to pass. Any other may last, as in a sandbox that hides a file, and
+// waiting for that file would leave the node without any limit.
+func isShortage(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }

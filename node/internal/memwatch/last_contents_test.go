@@ -65,6 +65,7 @@ func TestAFailedFirstReadingDoesNotTakeTheMachineForTheContainer(t *testing.T) {
 func TestAForbiddenFileLeavesTheOthersInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		require.EqualValues(t, 8192, new(Host).size(failingFS{containerOf("500"), "cg/", syscall.EACCES}))
+		require.EqualValues(t, 500, new(Host).size(failingFS{containerOf("500"), "proc/meminfo", syscall.ENOTCONN}))
 
 		var h Host
 		require.EqualValues(t, 500, h.size(failingFS{containerOf("500"), "cg/memory", syscall.EACCES}))
