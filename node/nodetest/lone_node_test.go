@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -84,6 +85,7 @@ func TestALoneNodeInMemoryDelaysOnlyHoldsAndShortensOnlyOthersLeases(t *testing.
 		defer cancel()
 		_, err = c.Node(1).Mutex("m").Lock(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, err, consensus.ErrNoQuorum, "nothing has happened")
 		require.ErrorContains(t, err, "give that node a Dir")
 
 		for i, want := range []time.Duration{time.Hour, 5 * time.Second} {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/lease"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // outwaitEarlierProcess returns when no caller can still rely on a hold that a lone node in memory granted before it
@@ -23,8 +24,9 @@ func outwaitEarlierProcess(ctx context.Context, s *lease.Session, r *Request) er
 		case <-over.C:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("%w while waiting for the holds from before the start of a lone node in memory to expire: "+
-				"allow %v more, or give that node a Dir", context.Cause(ctx), s.UntilHolds().Truncate(time.Second)+time.Second)
+			return outcome.NothingDone(fmt.Errorf(
+				"%w while waiting for the holds from before the start of a lone node in memory to expire: allow %v more, or give that node a Dir",
+				outcome.ContextError(ctx), s.UntilHolds().Truncate(time.Second)+time.Second))
 		case <-s.Context().Done():
 			return context.Cause(s.Context())
 		case <-refusing:
