@@ -15,7 +15,7 @@ import (
 // addFairKeyFlag defines --key. An empty one is refused, because the command would then apply to the whole queue.
 func addFairKeyFlag(cmd *cobra.Command, key *string, usage string) {
 	cmd.Flags().StringVar(key, "key", "", usage)
-	markSelectors(cmd, "key")
+	markSelectors(cmd.Flags(), "key")
 	completeWith(cmd, "key") // no file names
 	cmd.PreRunE = func(*cobra.Command, []string) error { return rejectEmpty(cmd.Flags(), "key") }
 }

@@ -3,17 +3,16 @@ package main
 import (
 	"fmt"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/clatter-go/clatter/internal/display"
 )
 
-// markSelectors names the filters of a command that changes tasks. Each then refuses a second, different value, which
-// would replace the first, although the user may mean that both must match. Other flags let the last value win.
-func markSelectors(cmd *cobra.Command, names ...string) {
+// markSelectors names the filters of a command that changes tasks, or the keys of a new task. Each then refuses a second,
+// different value, which would replace the first, although the user may mean both. Other flags let the last value win.
+func markSelectors(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
-		f := cmd.Flags().Lookup(name)
+		f := flags.Lookup(name)
 		f.Value = selector{f.Value, f}
 	}
 }

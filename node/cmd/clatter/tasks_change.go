@@ -135,7 +135,7 @@ func (s *taskSelection) add(cmd *cobra.Command) {
 	flags.DurationVar(&s.Older, "older-than", 0, "only tasks submitted at least this long ago")
 	flags.IntVar(&s.Limit, "limit", 0, "only this `number` of tasks, the oldest first")
 	addTextFlags(cmd, &s.ErrContains, &s.PayloadContains)
-	markSelectors(cmd, "order-key", "key", "group", "older-than", "error", "payload")
+	markSelectors(cmd.Flags(), "order-key", "key", "group", "older-than", "error", "payload")
 }
 
 // complete insists on a selection, so that an empty shell variable in place of the IDs does not select the whole queue.

@@ -36,6 +36,7 @@ func (f *submitFlags) add(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.uniqueFor, "unique-for", 0, "keep the --unique key for this time instead")
 	flags.StringVar(&f.onceKey, "once-key", "", "`name` of this submit, so that repeating it within an hour adds no task")
 	listFlag(flags, &f.after, "after", "start only when the tasks with these `IDs` are done")
+	markSelectors(flags, "unique", "once-key")
 	f.addRepeatable(flags)
 }
 
@@ -46,6 +47,7 @@ func (f *submitFlags) addRepeatable(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.attemptTimeout, "attempt-timeout", 0, "time for each attempt (default the worker's)")
 	flags.StringVar(&f.orderKey, "order-key", "", "run tasks with this `key` one at a time, in order")
 	flags.StringVar(&f.fairKey, "fair-key", "", "take turns with tasks of any other `key`")
+	markSelectors(flags, "order-key", "fair-key")
 }
 
 func (f *submitFlags) options(flags *pflag.FlagSet) (opts []workqueue.TaskOption, err error) {
