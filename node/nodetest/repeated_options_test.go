@@ -112,21 +112,19 @@ func TestRepeatedOptionOfOtherCallsErasesNoConstraint(t *testing.T) {
 	})
 }
 
-func TestOwnInputReplacesThatOfOnceHandler(t *testing.T) {
+func TestOwnInputKeepsTheChecksOfOnceHandler(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.Single(t)
-		statusOfOtherBody := func(key string, opts ...once.Option) (status int) {
-			h := once.Handler(n, func(*http.Request) string { return "" }, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), opts...)
-			for _, body := range []string{"nonce 1", "nonce 2"} {
-				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(body))
-				r.Header.Set(once.KeyHeader, key)
-				h.ServeHTTP(w, r)
-				status = w.Code
-			}
-			return status
+		echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = w.Write([]byte(r.Header.Get("Authorization"))) })
+		h := once.Handler(nodetest.Single(t), func(*http.Request) string { return "" }, echo, once.Input([]byte("v2")))
+		answerTo := func(credentials string) string {
+			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader("{}"))
+			r.Header.Set(once.KeyHeader, "k")
+			r.Header.Set("Authorization", credentials)
+			h.ServeHTTP(w, r)
+			return w.Body.String()
 		}
-		require.Equal(t, http.StatusUnprocessableEntity, statusOfOtherBody("a"))
-		require.Equal(t, http.StatusOK, statusOfOtherBody("b", once.Input([]byte("any body"))))
+		require.Equal(t, "Bearer first", answerTo("Bearer first"))
+		require.NotContains(t, answerTo("Bearer second"), "Bearer first")
 	})
 }
