@@ -167,16 +167,14 @@ func workAs(ctx context.Context, worker string, q *workqueue.Queue[int], end fun
 }
 
 // The handler works through three tasks, and returns at the second.
-func TestRefusalInBatchFinishesNoTaskThatWasNotReached(t *testing.T) {
+func TestRefusalInBatchRepeatsNoWorkAndFinishesNoTask(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		refuse func(*workqueue.Task[int]) error
-		states string
-		runs   [3]int
 	}{
-		"large result":     {func(t *workqueue.Task[int]) error { return t.SetResult(oversized) }, "done dead done ", [3]int{2, 1, 1}},
-		"refused type":     {func(t *workqueue.Task[int]) error { return t.SetResult(lossyValue{}) }, "dead dead dead ", [3]int{1, 1, 0}},
-		"large checkpoint": {func(t *workqueue.Task[int]) error { return t.Checkpoint(oversized) }, "done dead done ", [3]int{2, 1, 1}},
+		"large result":     {func(t *workqueue.Task[int]) error { return t.SetResult(oversized) }},
+		"refused type":     {func(t *workqueue.Task[int]) error { return t.SetResult(lossyValue{}) }},
+		"large checkpoint": {func(t *workqueue.Task[int]) error { return t.Checkpoint(oversized) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -205,8 +203,8 @@ func TestRefusalInBatchFinishesNoTaskThatWasNotReached(t *testing.T) {
 				}
 				mu.Lock()
 				defer mu.Unlock()
-				require.Equal(t, test.states, states.String())
-				require.Equal(t, test.runs, runs)
+				require.Equal(t, "dead dead dead ", states.String())
+				require.Equal(t, [3]int{1, 1, 0}, runs)
 			})
 		})
 	}
