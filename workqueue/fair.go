@@ -29,7 +29,7 @@ func FairKey(key string) TaskOption {
 // Durable queues only.
 func UniqueUntilStarted(key string) TaskOption {
 	return func(s *spec) {
-		Unique(key, 0)(s)
-		s.UntilStart = true
+		s.constrain(uniqueOption, "Unique", s.Unique == key && s.UntilStart)
+		s.Unique, s.Window, s.keyed, s.UntilStart = key, 0, true, true
 	}
 }

@@ -38,7 +38,7 @@ func TestRepeatedTaskOptionErasesNoConstraint(t *testing.T) {
 			"InGroup":  {workqueue.InGroup(a), workqueue.InGroup(b)},
 			"OrderKey": {workqueue.OrderKey("a"), workqueue.OrderKey("b")},
 			"FairKey":  {workqueue.FairKey("a"), workqueue.FairKey("b")},
-			"Unique":   {workqueue.Unique("a", 0), workqueue.UniqueUntilStarted("b")},
+			"Unique":   {workqueue.Unique("a", 0), workqueue.UniqueUntilStarted("a")},
 			"Debounce": {workqueue.Debounce("c", time.Second), workqueue.Debounce("d", time.Second)},
 			"OnceKey":  {workqueue.OnceKey("a"), workqueue.OnceKey("b")},
 		} {

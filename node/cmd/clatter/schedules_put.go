@@ -59,6 +59,7 @@ submit', and may have 64 KiB.`,
 	flags := cmd.Flags()
 	options.addRepeatable(flags)
 	flags.StringVar(&options.unique, "unique", "", "skip a tick while an unfinished task has this `key`")
+	markSelectors(flags, "unique")
 	flags.StringVar(&catchUp, "catch-up", "once", "the `rule` for missed ticks: run the last one (once), run all, or skip those older than a minute")
 	flags.StringVarP(&file, "file", "f", "", "read the payload from this `file`")
 	flags.BoolVar(&put.Printed, "msgpack", false, "read the payload as 'tasks show' prints one from Go, and store it as msgpack")
