@@ -2,7 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,4 +39,14 @@ func TestLockOutlivingAnAgentInMemoryOverlapsNoOther(t *testing.T) {
 	r := first.wait(t)
 	require.Equal(t, exitLeaseLost, r.code)
 	require.Contains(t, r.stderr, "--grace is cut to 1s")
+
+	// A holder that is paused for longer than its short lease does not keep the lock for the hour.
+	paused := callers.daemon(t, "lock", "migrate", "--ttl=1h", "--", "sh", "-c",
+		`exec 9>"$0"; flock 9; echo running; sleep 300`, file)
+	paused.await(t, "running")
+	require.NoError(t, paused.Signal(syscall.SIGSTOP))
+	require.NoError(t, exec.CommandContext(t.Context(), "flock", file, "sleep", "1").Run(), "the guard stops the command")
+	require.NoError(t, paused.Signal(syscall.SIGCONT))
+	require.Equal(t, exitLeaseLost, paused.wait(t).code)
+	callers.ok(t, "lock", "migrate", "--wait", patience.String(), "--", "true")
 }
