@@ -38,7 +38,7 @@ func TestRepeatedTaskOptionErasesNoConstraint(t *testing.T) {
 			"InGroup":  {workqueue.InGroup(a), workqueue.InGroup(b)},
 			"OrderKey": {workqueue.OrderKey("a"), workqueue.OrderKey("b")},
 			"FairKey":  {workqueue.FairKey("a"), workqueue.FairKey("b")},
-			"Unique":   {workqueue.Unique("a", 0), workqueue.UniqueUntilStarted("a")},
+			"Unique":   {workqueue.Unique("a", 0), workqueue.UniqueUntilStarted("b")},
 			"Debounce": {workqueue.Debounce("c", time.Second), workqueue.Debounce("d", time.Second)},
 			"OnceKey":  {workqueue.OnceKey("a"), workqueue.OnceKey("b")},
 		} {
@@ -55,6 +55,9 @@ func TestRepeatedTaskOptionErasesNoConstraint(t *testing.T) {
 				require.NoError(t, err, "a task overrules the %s of its batch", name)
 			}
 		}
+
+		_, err = q.Submit(ctx, 0, workqueue.Unique("k", time.Hour), workqueue.UniqueUntilStarted("k"))
+		require.ErrorContains(t, err, "is given twice", "the second would erase the window")
 
 		info, err := q.Info(ctx, submitNumber(t, q,
 			workqueue.Priority(1), workqueue.Debounce("e", time.Second), workqueue.OrderKey("f"), workqueue.Priority(2)))
