@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -13,20 +12,15 @@ const ForgetfulTTL = 5 * time.Second
 
 // grantedBy returns the terms that apply after the answer to an OpenSession or Resume; see [command.Forgetful].
 // The cluster keeps the TTL that was asked for, so only the owner's side of the lease becomes shorter.
-func (t terms) grantedBy(answer *command.Result) (terms, error) {
-	if len(answer.Body) == 0 {
-		return t, nil
+func (t terms) grantedBy(answer *command.Result) terms {
+	f := command.ForgetfulOf(answer)
+	if f.MaxTTL > 0 && f.MaxTTL < t.ttl {
+		t.ttl, t.shortened = f.MaxTTL, true
 	}
-	var f command.Forgetful
-	if err := command.Decode(answer.Body, &f); err != nil {
-		return t, fmt.Errorf("%w: %w", errMalformed, err)
+	if f.Wait > 0 {
+		t.holdsFrom = time.Now().Add(f.Wait)
 	}
-
-	if most := time.Duration(f.MaxTTL); most > 0 && most < t.ttl {
-		t.ttl, t.shortened = most, true
-	}
-	t.holdsFrom = time.Now().Add(time.Duration(f.Wait))
-	return t, nil
+	return t
 }
 
 // UntilHolds returns how long the session must still wait before it takes a lock, a permit or a leadership.

@@ -15,14 +15,11 @@ func (v *Voter) withForgetful(p *protocol.Proposal, result *command.Result) *com
 	}
 
 	// The earlier process had stopped before this one started. A tenth is added for clocks that run at other rates.
-	terms := command.Forgetful{Wait: uint64(max(ttl+ttl/10-time.Since(v.cfg.Started), 0))}
+	terms := command.Forgetful{Wait: max(ttl+ttl/10-time.Since(v.cfg.Started), 0)}
 	if v.SoleVoter() && !v.opensOwnSession(p) { // other voters keep the state, and the node's own sessions end with it
-		terms.MaxTTL = uint64(ttl)
+		terms.MaxTTL = ttl
 	}
-
-	answer := *result
-	answer.Body = command.Encode(&terms)
-	return &answer
+	return terms.AddTo(*result)
 }
 
 // opensOwnSession reports whether an OpenSession or Resume is of this process. The sink does not tell,

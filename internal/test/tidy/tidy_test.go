@@ -193,7 +193,10 @@ func TestTheHostIsNeverHarmed(t *testing.T) {
 				require.Fail(t, "the library never panics the host", "%s", set.Position(call.Pos()))
 			}
 			if sel, ok := call.Fun.(*ast.SelectorExpr); ok {
-				require.NotEqual(t, "MethodByName", sel.Sel.Name, "%s: the linker then keeps every exported method of the host's program", set.Position(call.Pos()))
+				if sel.Sel.Name == "MethodByName" {
+					require.IsType(t, new(ast.BasicLit), call.Args[0],
+						"%s: unless the name is a literal, the linker keeps every exported method of the host's program", set.Position(call.Pos()))
+				}
 				if x, ok := sel.X.(*ast.Ident); ok && slices.Contains(banned[x.Name], sel.Sel.Name) && bent[f.path] == "" {
 					require.Fail(t, "the library never does that to its host", "%s: %s.%s", set.Position(call.Pos()), x.Name, sel.Sel.Name)
 				}
@@ -225,7 +228,7 @@ var realTime = map[string]string{
 
 // usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
-	helpers := []string{"inBubble", "bubble", "withCharter", "trials", "simulate", "inCluster", "withMembers", "onPlatform", "inFakeTime"}
+	helpers := []string{"inBubble", "bubble", "withCharter", "trials", "simulate", "inCluster", "withMembers", "onPlatform", "inFakeTime", "onOneNode"}
 	helpers = append(helpers, "mailRig", "endsCluster", "webCluster", "withLoopRig") // these rigs exist only in a bubble
 	for n := range ast.Preorder(f.text) {
 		if id, ok := n.(*ast.Ident); ok && slices.Contains(helpers, id.Name) {
