@@ -161,7 +161,7 @@ func (c *formConverter) visitLeaf(f *formPlan) error {
 	}
 
 	var converted []byte
-	ok := true
+	var ok bool
 	switch data := content(value); {
 	case f.isString:
 		ok = looksLikeText(data) || isTextWithControls(data) || (len(value) == c.size && mayBePrintedString(data))

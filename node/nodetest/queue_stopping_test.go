@@ -81,7 +81,7 @@ func TestInterruptedReservationKeepsOrderKeyUntilItsNodeHasLeft(t *testing.T) {
 		_, err = staying.Reserve(soon, time.Hour)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 
-		<-left
+		require.ErrorContains(t, <-left, "still running")
 		_, err = staying.Reserve(t.Context(), time.Hour)
 		require.NoError(t, err)
 	})

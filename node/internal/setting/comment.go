@@ -10,7 +10,7 @@ import (
 )
 
 var errComment = errors.New("a comment stands in place of its value: give a value or remove the variable, " +
-	"and put the comment on a line of its own; write a path that begins with # as ./#...")
+	"and put the comment on a line of its own; write a path that begins with # as ./#name")
 
 // commentStart matches a # at the start of an otherwise empty value. A number such as #3 is a value.
 var commentStart = regexp.MustCompile(`^(""|'')?\s*#(\D|$)`)
