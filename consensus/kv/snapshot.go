@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/clatter-go/clatter/consensus/kv/internal/itemtree"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -17,23 +18,15 @@ type Snapshot[T any] struct {
 	// 5 s, or had ended.
 	Stale bool
 
-	items    itemTree[T]
+	items    itemtree.Tree[T]
 	replaced chan struct{} // closed when the view has a newer snapshot
-}
-
-// item is a decoded entry.
-type item[T any] struct {
-	key   string
-	value T
-	rev   Rev
-	err   error // of decoding
 }
 
 // Get returns a value and its revision. The error is [ErrNotFound] if the key does not exist, or
 // says why its value is not a T.
 func (s Snapshot[T]) Get(key string) (v T, rev Rev, err error) {
-	if it := s.items.find(key); it != nil {
-		return it.value, it.rev, it.err
+	if it := s.items.Find(key); it != nil {
+		return it.Value, Rev(it.Rev), it.Err
 	}
 	return v, 0, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 }
@@ -41,9 +34,9 @@ func (s Snapshot[T]) Get(key string) (v T, rev Rev, err error) {
 // All yields the keys and values, sorted by key. It skips values that are not a T: see [Snapshot.Err].
 func (s Snapshot[T]) All() iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
-		s.items.leaves(func(items []*item[T]) bool {
+		s.items.Leaves(func(items []*itemtree.Item[T]) bool {
 			for _, it := range items {
-				if it.err == nil && !yield(it.key, it.value) {
+				if it.Err == nil && !yield(it.Key, it.Value) {
 					return false
 				}
 			}
@@ -55,10 +48,10 @@ func (s Snapshot[T]) All() iter.Seq2[string, T] {
 // Err returns the error of the first key whose value is not a T, or nil.
 func (s Snapshot[T]) Err() error {
 	var err error
-	s.items.leaves(func(items []*item[T]) bool {
+	s.items.Leaves(func(items []*itemtree.Item[T]) bool {
 		for _, it := range items {
-			if it.err != nil {
-				err = it.err
+			if it.Err != nil {
+				err = it.Err
 				return false
 			}
 		}

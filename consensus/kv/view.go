@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv/internal/itemtree"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -68,7 +69,7 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 	silence := time.AfterFunc(staleAfter, v.expire)
 	defer silence.Stop()
 
-	pending, loaded := map[string]*item[T]{}, false
+	pending, loaded := map[string]*itemtree.Item[T]{}, false
 	for c, err := range changes {
 		if err != nil {
 			v.end(err)
@@ -77,13 +78,13 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 
 		switch c.Kind {
 		case Init, Put:
-			it := &item[T]{key: c.Entry.Key, rev: c.Entry.Rev}
+			it := &itemtree.Item[T]{Key: c.Entry.Key, Rev: uint64(c.Entry.Rev)}
 			if value, err := decode(c.Entry); err != nil {
-				it.err = err
+				it.Err = err
 			} else {
-				it.value = value
+				it.Value = value
 			}
-			pending[it.key] = it
+			pending[it.Key] = it
 		case Delete:
 			pending[c.Entry.Key] = nil
 		}
@@ -94,7 +95,7 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 		}
 
 		v.publish(pending, c)
-		pending = map[string]*item[T]{}
+		pending = map[string]*itemtree.Item[T]{}
 		if c.Kind == Synced {
 			silence.Reset(staleAfter)
 		}
@@ -106,7 +107,7 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 }
 
 // publish makes a new snapshot if there are changes, or if c confirms a stale view.
-func (v *View[T]) publish(changes map[string]*item[T], c Change) {
+func (v *View[T]) publish(changes map[string]*itemtree.Item[T], c Change) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	was := v.current.Load()
@@ -115,7 +116,7 @@ func (v *View[T]) publish(changes map[string]*item[T], c Change) {
 		v.synced, stale = time.Now(), false
 	}
 	if len(changes) > 0 || stale != was.Stale {
-		v.replace(Snapshot[T]{Rev: c.Rev, Stale: stale, items: was.items.with(changes)})
+		v.replace(Snapshot[T]{Rev: c.Rev, Stale: stale, items: was.items.With(changes)})
 	}
 }
 

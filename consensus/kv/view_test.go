@@ -144,6 +144,30 @@ func TestAViewReportsAnOutageAndCatchesUp(t *testing.T) {
 	})
 }
 
+func TestALoopOverALargeSnapshotStopsEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := nodetest.Single(t).KV("")
+		m := kv.MapOf[int](k)
+		for i := range 256 { // the snapshot's tree then has four leaves
+			_, err := m.Put(t.Context(), fmt.Sprintf("%03d", i), i)
+			require.NoError(t, err)
+		}
+		writeAll(t, k, "100", "not msgpack", "200", "not msgpack")
+		v, err := m.View(t.Context(), "")
+		require.NoError(t, err)
+		defer v.Close()
+
+		require.ErrorContains(t, v.Snapshot().Err(), `read "100" as int`)
+		seen := 0
+		for _, value := range v.Snapshot().All() {
+			if seen++; value == 150 {
+				break
+			}
+		}
+		require.Equal(t, 150, seen)
+	})
+}
+
 func TestATypedViewShowsWholeTransactionsAndNamesBadValues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := nodetest.Single(t).KV("")

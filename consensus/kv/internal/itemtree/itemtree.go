@@ -1,4 +1,5 @@
-package kv
+// Package itemtree holds the decoded entries of a view's snapshots, which share their unchanged parts.
+package itemtree
 
 import (
 	"maps"
@@ -6,21 +7,29 @@ import (
 	"strings"
 )
 
-// treeWidth is the most items that a node has. A change copies one node on each level.
-const treeWidth = 64
+// width is the most items that a node has. A change copies one node on each level.
+const width = 64
 
-// itemTree is an immutable B+ tree of items, sorted by key. Its zero value is empty. A node is split
+// Item is a decoded entry.
+type Item[T any] struct {
+	Key   string
+	Value T
+	Rev   uint64
+	Err   error // of decoding
+}
+
+// Tree is an immutable B+ tree of items, sorted by key. Its zero value is empty. A node is split
 // when it is too wide, and removed only when it is empty.
 //
 // With github.com/google/btree, which calls a function for each item and comparison, a loop over a
 // snapshot takes ten times as long.
-type itemTree[T any] struct {
-	items    []*item[T] // of a leaf, or the first item of each child
-	children []*itemTree[T]
+type Tree[T any] struct {
+	items    []*Item[T] // of a leaf, or the first item of each child
+	children []*Tree[T]
 }
 
-// find returns the item of key, or nil.
-func (t *itemTree[T]) find(key string) *item[T] {
+// Find returns the item of key, or nil.
+func (t *Tree[T]) Find(key string) *Item[T] {
 	for {
 		i, found := searchItems(t.items, key)
 		if found {
@@ -33,28 +42,28 @@ func (t *itemTree[T]) find(key string) *item[T] {
 	}
 }
 
-// leaves yields the items of each leaf in order, and reports whether it has come to the end.
-func (t *itemTree[T]) leaves(yield func([]*item[T]) bool) bool {
+// Leaves yields the items of each leaf in order, and reports whether it has come to the end.
+func (t *Tree[T]) Leaves(yield func([]*Item[T]) bool) bool {
 	if t.children == nil {
 		return yield(t.items)
 	}
 	for _, child := range t.children {
-		if !child.leaves(yield) {
+		if !child.Leaves(yield) {
 			return false
 		}
 	}
 	return true
 }
 
-// with returns a tree with the changes applied, which shares its other nodes with t. A nil change
+// With returns a tree with the changes applied, which shares its other nodes with t. A nil change
 // deletes its key.
-func (t *itemTree[T]) with(changes map[string]*item[T]) itemTree[T] {
+func (t *Tree[T]) With(changes map[string]*Item[T]) Tree[T] {
 	level := t.apply(nil, slices.Sorted(maps.Keys(changes)), changes)
 	for len(level) > 1 {
 		level = appendParents(nil, level)
 	}
 	if len(level) == 0 {
-		return itemTree[T]{}
+		return Tree[T]{}
 	}
 
 	root := level[0]
@@ -65,22 +74,22 @@ func (t *itemTree[T]) with(changes map[string]*item[T]) itemTree[T] {
 }
 
 // apply appends the nodes that replace t once the given keys, which are sorted, have changed.
-func (t *itemTree[T]) apply(level []*itemTree[T], keys []string, changes map[string]*item[T]) []*itemTree[T] {
+func (t *Tree[T]) apply(level []*Tree[T], keys []string, changes map[string]*Item[T]) []*Tree[T] {
 	if t.children == nil {
 		merged := mergeItems(t.items, keys, changes)
 		for len(merged) > 0 {
 			n := nextWidth(len(merged))
 			// A shared array would keep the replaced items of other leaves in memory.
-			level, merged = append(level, &itemTree[T]{items: slices.Clone(merged[:n])}), merged[n:]
+			level, merged = append(level, &Tree[T]{items: slices.Clone(merged[:n])}), merged[n:]
 		}
 		return level
 	}
 
-	children := make([]*itemTree[T], 0, len(t.children)+1)
+	children := make([]*Tree[T], 0, len(t.children)+1)
 	for i, child := range t.children {
 		n := len(keys)
 		if i+1 < len(t.items) {
-			n, _ = slices.BinarySearch(keys, t.items[i+1].key)
+			n, _ = slices.BinarySearch(keys, t.items[i+1].Key)
 		}
 		if n == 0 {
 			children = append(children, child)
@@ -92,10 +101,10 @@ func (t *itemTree[T]) apply(level []*itemTree[T], keys []string, changes map[str
 }
 
 // appendParents appends as few nodes as can hold the children.
-func appendParents[T any](level, children []*itemTree[T]) []*itemTree[T] {
+func appendParents[T any](level, children []*Tree[T]) []*Tree[T] {
 	for len(children) > 0 {
 		n := nextWidth(len(children))
-		parent := &itemTree[T]{items: make([]*item[T], n), children: slices.Clone(children[:n])}
+		parent := &Tree[T]{items: make([]*Item[T], n), children: slices.Clone(children[:n])}
 		for i, child := range parent.children {
 			parent.items[i] = child.items[0]
 		}
@@ -106,17 +115,17 @@ func appendParents[T any](level, children []*itemTree[T]) []*itemTree[T] {
 
 // nextWidth returns how many of n items go into the next node, so that all nodes are about equally wide.
 func nextWidth(n int) int {
-	nodes := (n + treeWidth - 1) / treeWidth
+	nodes := (n + width - 1) / width
 	return n / nodes
 }
 
-func searchItems[T any](items []*item[T], key string) (int, bool) {
-	return slices.BinarySearchFunc(items, key, func(it *item[T], key string) int { return strings.Compare(it.key, key) })
+func searchItems[T any](items []*Item[T], key string) (int, bool) {
+	return slices.BinarySearchFunc(items, key, func(it *Item[T], key string) int { return strings.Compare(it.Key, key) })
 }
 
 // mergeItems returns a copy of items with the changes of the sorted keys applied.
-func mergeItems[T any](items []*item[T], keys []string, changes map[string]*item[T]) []*item[T] {
-	merged := make([]*item[T], 0, len(items)+len(keys))
+func mergeItems[T any](items []*Item[T], keys []string, changes map[string]*Item[T]) []*Item[T] {
+	merged := make([]*Item[T], 0, len(items)+len(keys))
 	for _, key := range keys {
 		i, found := searchItems(items, key)
 		merged, items = append(merged, items[:i]...), items[i:]
