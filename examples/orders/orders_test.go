@@ -1,27 +1,20 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/internal/test/kit/exampletest"
 )
 
 func TestAnOrderSurvivesItsNodeAndADeclinedOneIsUndone(t *testing.T) {
-	testsize.Medium(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	var out bytes.Buffer
-	require.NoError(t, run(ctx, &out), "%s", &out)
-	require.Contains(t, out.String(), "  charge: nothing to do\n")
+	out := exampletest.Output(t, run)
+	require.Contains(t, out, "  charge: nothing to do\n")
 
-	// On a slow machine a lease can run out, and then further calls are repeated without an effect.
-	effects := regexp.MustCompile(`(?m)^  \w+: (nothing to do|insufficient funds)\n`).ReplaceAllString(out.String(), "")
+	// Calls that are repeated after the kill have no effect.
+	effects := regexp.MustCompile(`(?m)^  \w+: (nothing to do|insufficient funds)\n`).ReplaceAllString(out, "")
 	require.Equal(t, `order-1 costs 30
   reserve
   charge
