@@ -3,7 +3,6 @@ package machine
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -296,9 +295,9 @@ func TestALongLineIsSearchedOnce(t *testing.T) {
 	}
 	b.apply(b.entry())
 	require.Equal(t, command.OK, b.acquire(2, 1, "own").Code)
-	began := time.Now()
 	require.Equal(t, command.Queued, b.acquire(2, 2, "m9", command.HoldRef{Session: b.ids[2], Seq: 1}).Code)
-	require.Less(t, time.Since(began), time.Second)
+	require.Positive(t, b.m.locks.Searched())
+	require.LessOrEqual(t, b.m.locks.Searched(), 4000*(1+len(names)), "each place at most once")
 }
 
 // Each Submit of a transaction is held against the bounds by itself, and a queue lives for ever.

@@ -42,6 +42,8 @@ type Table struct {
 	together uint64 // waits for several locks at once
 	requests uint64 // places of holds and waits, of all sessions
 	bytes    uint64 // of their details
+
+	searched int // see Searched; it is no part of the state
 }
 
 // Env is what the table reads of the rest of the machine, beside the [table.Step] of each command.

@@ -33,6 +33,7 @@ func (l *Table) deadlock(r *request) *command.Cycle {
 	}
 	s := search{goal: r, seen: map[*request][]command.Edge{r: nil}, free: map[*lock]bool{}, left: l.limit.Edges, together: l.together > 0}
 	edges := s.wait(r)
+	l.searched = s.visited
 	if edges == nil {
 		return nil
 	}
@@ -48,7 +49,11 @@ type search struct {
 	free     map[*lock]bool              // locks all of whose holders may let go at any time
 	left     uint64                      // edges and holders that may still be looked at
 	together bool                        // there are waits for several locks, so those ahead in a line matter
+	visited  int                         // places in lines that were looked at
 }
+
+// Searched returns how many places in lines the last search for a deadlock has looked at. Tests bound its work by that.
+func (l *Table) Searched() int { return l.searched }
 
 // wait follows a wait over all that it waits for.
 func (s *search) wait(w *request) []command.Edge {
@@ -85,6 +90,7 @@ func (s *search) place(p *request) []command.Edge {
 		return nil
 	}
 	for ahead := p.ahead(); ahead != nil; ahead = ahead.ahead() {
+		s.visited++
 		w := ahead.whole()
 		way, seen := s.seen[w]
 		if way != nil {
