@@ -241,6 +241,26 @@ func TestPendingTimesRecoverWhenAClockThatLeaptIsCorrected(t *testing.T) {
 	}
 }
 
+// Two readings of the next attempt can therefore differ by as much as wallSlack, which package upgradetest allows for.
+func TestALaggingStampMovesOnlyTheReportedNextAttempt(t *testing.T) {
+	for _, lag := range []int64{2230 * int64(time.Millisecond), wallSlack} {
+		r := newTimedRig(t, version.Newest)
+		id, due := r.submit("q", command.TaskSpec{Delay: uint64(time.Hour)}), r.wall+int64(time.Hour)
+		require.Equal(t, due, taskOf(t, r.m, id).Details.Next)
+
+		r.wall -= lag
+		r.pass(time.Minute)
+		require.Equal(t, due-lag, taskOf(t, r.m, id).Details.Next)
+
+		r.wall += lag
+		r.pass(59*time.Minute - 1)
+		require.Equal(t, due, taskOf(t, r.m, id).Details.Next)
+		require.Equal(t, "scheduled", r.state(id))
+		r.pass(1)
+		require.Equal(t, "ready", r.state(id))
+	}
+}
+
 // Each use comes after the stored time and before the corrected one.
 func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 	const hour = uint64(time.Hour)

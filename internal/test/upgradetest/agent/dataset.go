@@ -54,10 +54,10 @@ var features = []feature{
 
 // manifest is the file in which the build that fills a dataset describes it to the build that verifies it.
 type manifest struct {
-	Level    int           // the dataset has the features of this release
-	Large    bool          // it has a command of 1 MiB, whose resent copies can fill the log of a busy host and cause a snapshot
-	ClockLag time.Duration // of the cluster clock before the dataset was filled, if Level is 1
-	Notes    map[string]json.RawMessage
+	Level  int       // the dataset has the features of this release
+	Large  bool      // it has a command of 1 MiB, whose resent copies can fill the log of a busy host and cause a snapshot
+	Filled time.Time // when the filling began
+	Notes  map[string]json.RawMessage
 }
 
 // dataset is some data of every feature, under a prefix. Verifying consumes it.
@@ -78,11 +78,11 @@ type dataset struct {
 func (a *agent) fill(ctx context.Context, path string, level int, options []string) {
 	d := &dataset{Node: a.node, config: a.config, ctx: ctx, path: path, prefix: filepath.Base(path), filling: true}
 	d.manifest = manifest{
-		Level: level,
-		Large: slices.Contains(options, "large"),
-		Notes: map[string]json.RawMessage{},
+		Level:  level,
+		Large:  slices.Contains(options, "large"),
+		Filled: time.Now(),
+		Notes:  map[string]json.RawMessage{},
 	}
-	d.ClockLag = d.clockLag()
 	d.run(func(f feature) []func(*dataset) { return []func(*dataset){f.fill, f.read} })
 	check(os.WriteFile(path, must(json.Marshal(d.manifest)), 0o600))
 }
@@ -134,39 +134,27 @@ func (d *dataset) unchanged(what string, v any) {
 	if d.filling {
 		d.note(what, v)
 	} else {
-		expectSuperset(what, noted[any](d, what), decode[any](must(json.Marshal(v))), max(d.clockLag()-d.ClockLag, 0))
+		expectSuperset(what, noted[any](d, what), decode[any](must(json.Marshal(v))), d.postponement())
 	}
 }
 
-// clockLag returns the wall clock minus the cluster clock, which grows while the cluster has no working
-// leader. At cluster version 1, delays and retries are postponed by that much. Later versions count them
-// in real time, so for their datasets it returns 0.
-func (d *dataset) clockLag() (lag time.Duration) {
+// postponement returns by how much the ends of delays and retries may have moved. At cluster version 1, they wait
+// while the cluster has no working leader. Later versions count them in real time.
+func (d *dataset) postponement() time.Duration {
 	if d.Level > 1 {
 		return 0
 	}
-	eventually("a current report", func() bool {
-		before := time.Now()
-		r, err := d.Admin().Report(d.ctx)
-		if err != nil || r.State.Stale {
-			return false
-		}
-		// A slow answer must not make the difference between two calls look smaller than it is.
-		wall := time.Now()
-		if d.filling {
-			wall = before
-		}
-		lag = time.Duration(wall.UnixNano()) - r.State.Clock
-		return true
-	})
-	return lag
+	return time.Since(d.Filled)
 }
 
 // newestFields are the fields of a queue's statistics and settings that the previous release lacks after a rollback.
 var newestFields = []string{"Blocked", "KeptFor", "MaxAttempts", "Timeout", "Throttled", "RatePerKey", "MaxReadyPerKey"}
 
-// expectSuperset compares two JSON values. The later one may have more fields, and the end of a
-// task's delay or backoff may be postponed by the given duration.
+// derivedTimes are the fields that a node computes at each read. All other times are stored, and compared exactly.
+var derivedTimes = []string{"NextAttempt", "Until", "PausedUntil"}
+
+// expectSuperset compares two JSON values. The later one may have more fields, and its derived times
+// may be postponed by the given duration.
 func expectSuperset(what string, was, now any, postponed time.Duration) {
 	switch was := was.(type) {
 	case map[string]any:
@@ -187,19 +175,19 @@ func expectSuperset(what string, was, now any, postponed time.Duration) {
 		if what == "stats.Settings.DeadRetention" && was == any(json.Number("3600000000000")) {
 			return // the default of cluster version 1, which finalization raises
 		}
-		if !strings.HasSuffix(what, ".NextAttempt") && !strings.HasSuffix(what, ".Waiting.Until") {
-			postponed = 0
-		}
-		expect(reflect.DeepEqual(was, now) || sameTime(was, now, postponed), "%s: got %.80v, was %.80v", what, now, was)
+		derived := slices.Contains(derivedTimes, what[strings.LastIndexByte(what, '.')+1:])
+		expect(reflect.DeepEqual(was, now) || (derived && sameTimer(was, now, postponed)), "%s: got %.80v, was %.80v", what, now, was)
 	}
 }
 
-// sameTime allows for times that are computed from the clocks at each read.
-func sameTime(was, now any, postponed time.Duration) bool {
-	const skew = 2 * time.Second
+// sameTimer reports whether two readings of a derived time can belong to one timer. A reading is the wall time of the
+// last log entry plus the time that is left, and the state machine accepts a wall time that lags by up to a minute.
+// So this finds a timer that was lost or misread, and the state machine's tests check the exact value in fake time.
+func sameTimer(was, now any, postponed time.Duration) bool {
+	const acceptedLag = time.Minute
 	a, errA := time.Parse(time.RFC3339Nano, fmt.Sprint(was))
 	b, errB := time.Parse(time.RFC3339Nano, fmt.Sprint(now))
-	return errA == nil && errB == nil && b.After(a.Add(-skew)) && b.Before(a.Add(postponed+skew))
+	return errA == nil && errB == nil && b.After(a.Add(-acceptedLag)) && b.Before(a.Add(postponed+acceptedLag))
 }
 
 // expectNext checks that a token or epoch is the one after the noted one. A restore may skip some.
