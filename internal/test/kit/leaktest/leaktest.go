@@ -2,6 +2,8 @@
 package leaktest
 
 import (
+	"os"
+	"os/signal"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -12,7 +14,16 @@ const searches = 30
 
 // Main is [goleak.VerifyTestMain], except that it first waits for memberlist's probes. One that was
 // under way when its node was closed cannot be stopped, and ends by itself within seconds.
-func Main(m *testing.M) { goleak.VerifyTestMain(awaitProbes{m}) }
+//
+// It also starts the runtime's goroutines for signals. If node.Run were the first to do that, in fake time, they would
+// belong to that test, which then could never end.
+func Main(m *testing.M) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt)
+	signal.Stop(signals)
+
+	goleak.VerifyTestMain(awaitProbes{m})
+}
 
 type awaitProbes struct{ m *testing.M }
 
