@@ -1,4 +1,4 @@
-# Sourced by .ci/run, .ci/long, .ci/release and .ci/client-types: checks the API's generated code and the clients in other languages, and runs those against agents.
+# Sourced after steps.sh: checks the API's generated code and the clients in other languages, and runs those against agents.
 
 # conda-forge also supplies Python, with mypy, and Node.js, because Debian's is too old for ESLint.
 need_api_tools() {
@@ -17,15 +17,18 @@ need_api_tools() {
 	[ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
 }
 
-# The clients' tests run on the latest Python. It has an environment of its own, so that it does not depend on the
-# versions for which mypy is built. Ruff and mypy check the client against the oldest Python.
-need_latest_python() {
-	local packages=(hatchling=1.32.4 pip python=3.14) dir
-	dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-api-python-$(cksum <<<"${packages[*]}" | cut -d' ' -f1)
+# The oldest and the newest version of Python that the client supports.
+pythons=("$(sed -nE 's/^requires-python = ">=(.*)"/\1/p' examples/clients/pyproject.toml)" 3.15)
+
+# need_python VERSION puts that Python first in PATH. It has an environment of its own, so that it does not depend on
+# the versions for which mypy is built. The tests install the client from source, with any hatchling that runs there.
+need_python() {
+	local dir=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-python-$1
 	if [ ! -x "$dir/bin/hatchling" ] && command -v micromamba >/dev/null; then
-		micromamba create -y -q -p "$dir" --override-channels -c conda-forge "${packages[@]}"
+		micromamba create -y -q -p "$dir" --override-channels -c conda-forge hatchling pip "python=$1"
 	fi
 	PATH=$dir/bin:$PATH
+	[[ $(python3 --version) == "Python $1."* ]] || fail "Python $1 is missing: install micromamba, or put it in PATH with pip and hatchling"
 }
 
 # Debian's nginx is unpacked and not installed, because installing it would start a server on port 80.
@@ -42,7 +45,7 @@ lint_python() (
 	cd "$1"
 	ruff check --no-cache --quiet ./*.py
 	ruff format --no-cache --quiet --diff ./*.py
-	mypy --cache-dir "$tmp/mypy" --strict --python-version 3.10 ./*.py
+	mypy --cache-dir "$tmp/mypy" --strict --python-version "${pythons[0]}" ./*.py
 )
 
 # lint_clients checks a copy, so that node_modules and the tools' caches stay out of the checkout.
@@ -76,16 +79,28 @@ pack_clients() {
 }
 
 step_api() {
-	local clients=internal/test/external/clients
 	need_api_tools
-	need_nginx
 	env -C node/api/clatterv1 buf generate --output "$tmp"
 	diff -u node/api/clatterv1/clatter.pb.go "$tmp/clatter.pb.go" || fail "the generated code is outdated: run go generate ./node/api/..."
 	need_node_modules
-	lint_clients $clients
+	lint_clients internal/test/external/clients
 	client_types >"$tmp/generated"
 	diff -u examples/clients/clatter.d.mts "$tmp/generated" || fail "the declarations are outdated: run .ci/client-types"
-	pack_clients . "$tmp/packages"
-	need_latest_python
-	CLIENT_PACKAGES=$tmp/packages NODE_PATH=$tmp/node_modules go -C $clients test ${CI_TEST_FLAGS:-} -count=1 -parallel 16 . # the tests mostly wait
 }
+
+# client_tests PART [FLAG]... runs the clients against agents, on each supported Python or on the one that PART selects.
+client_tests() {
+	local version status=0
+	need_api_tools
+	need_nginx
+	need_node_modules
+	pack_clients . "$tmp/packages"
+	for version in $(printf '%s\n' "${pythons[@]}" | part "$1" 1); do
+		(need_python "$version" && python3 --version &&
+			CLIENT_PACKAGES=$tmp/packages NODE_PATH=$tmp/node_modules \
+				go -C internal/test/external/clients test -count=1 -parallel 16 "${@:2}" .) || status=1 # the tests mostly wait
+	done
+	return $status
+}
+
+step_clients() { client_tests "${1:-}"; }

@@ -1,4 +1,4 @@
-# Sourced by .ci/run: throwaway database servers on loopback, for internal/test/external/databases.
+# Sourced after steps.sh: throwaway database servers on loopback, for internal/test/external/databases.
 # Each with_ function runs its arguments with CLATTER_SQL set, and then stops its servers.
 
 need_postgresql() {
@@ -123,3 +123,11 @@ with_mariadb() (
 	mariadbd --version
 	CLATTER_SQL="root@tcp(127.0.0.1:$port)/scratch" "$@"
 )
+
+database_tests() {
+	local tests=(go -C internal/test/external/databases test -count=1 "$@" .)
+	with_postgresql "${tests[@]}" -parallel 6 && # the scenarios mostly wait
+		with_mariadb "${tests[@]}" -skip TwoPhase
+}
+
+step_databases() { database_tests; }

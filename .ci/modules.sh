@@ -10,6 +10,13 @@ files() {
 # modules prints the directory of every module, including those under internal.
 modules() { files go.mod '*/go.mod' | xargs -d '\n' dirname; }
 
+# module_of DIR prints the directory of the module that contains DIR.
+module_of() {
+	local dir=$1
+	until [ -f "$dir/go.mod" ] || [ "$dir" = . ]; do dir=$(dirname "$dir"); done
+	echo "$dir"
+}
+
 # installable keeps, of the module directories in its input, all but the main module and those under internal.
 installable() { grep -vE '^\.$|(^|/)internal(/|$)'; }
 

@@ -1,4 +1,4 @@
-# Sourced by .ci/run: checks the metrics, node/alerts.yml and node/grafana.json with promtool.
+# Sourced after steps.sh: checks the metrics, node/alerts.yml and node/grafana.json with promtool.
 
 # need_promtool unpacks Debian's package into $tmp, because installing it would start a server.
 # From Debian 13 on, promtool has a package of its own.

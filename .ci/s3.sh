@@ -1,4 +1,4 @@
-# Sourced by .ci/run, after databases.sh: a throwaway S3 server on loopback, for node/backup/s3backup.
+# Sourced after databases.sh: a throwaway S3 server on loopback, for node/backup/s3backup.
 
 need_seaweedfs() {
 	local version=4.18
@@ -31,4 +31,6 @@ with_seaweedfs() (
 	CLATTER_TEST_S3_PORT=$port S3_SOCKET=$dir/s3.sock "$@"
 )
 
-step_s3() { with_seaweedfs go -C node/backup/s3backup test ${CI_TEST_FLAGS:-} -count=1 .; }
+s3_tests() { with_seaweedfs go -C node/backup/s3backup test -count=1 "$@" .; }
+
+step_s3() { s3_tests; }

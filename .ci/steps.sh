@@ -1,10 +1,10 @@
-# Sourced by .ci/run and .ci/long: the step runner, and the steps that both use.
-# A step is a function step_NAME. It runs in a subshell, with a directory of its own in $tmp.
+# Sourced first by the scripts that run steps: sets up the shell, and defines what steps have in common.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Debug information takes a tenth of the compiler's time, and stack traces do not need it.
 export GOFLAGS='-mod=readonly -tags=whitebox -gcflags=all=-dwarf=false' GOWORK=off CLATTER_TESTS=all
 . .ci/modules.sh
+. .ci/runner.sh
 
 fail() {
 	echo "ci: $*" >&2
@@ -12,41 +12,6 @@ fail() {
 }
 
 command -v go >/dev/null || fail "Go 1.27 or newer is not installed"
-
-# run_steps runs the steps in its arguments, or else all of $steps. A failure does not stop
-# the later steps, so one run reports everything. The last line names the steps that failed.
-run_steps() {
-	local name began spent status result summary=() failed=()
-	[ $# != 0 ] || set -- "${steps[@]}"
-	for name; do
-		[[ " ${steps[*]} " == *" $name "* ]] || fail "unknown step '$name'; usage: $0 [STEP]...; the steps are: ${steps[*]}"
-	done
-	go version
-	for name; do
-		echo "=== $name"
-		began=$SECONDS
-		tmp=$(mktemp -d)
-		times >"$tmp/.times"
-		set +e # inside a condition or before ||, set -e would have no effect on the step
-		(
-			set -e
-			"step_${name//-/_}"
-		)
-		status=$?
-		set -e
-		result=ok
-		[ $status = 0 ] || { result=FAILED && failed+=("$name"); }
-		times >>"$tmp/.times" # every second line has the processor time of this shell's children
-		spent=$(awk -F '[ms ]+' 'NR % 2 == 0 { t = 60 * ($1 + $3) + $2 + $4 - t } END { print int(t) }' "$tmp/.times")
-		rm -rf "$tmp"
-		summary+=("$(printf '%-14s %-7s %4d s %5d s of CPU' "$name" $result $((SECONDS - began)) "$spent")")
-		echo "--- ${summary[-1]}"
-	done
-	echo "=== summary"
-	printf '%s\n' "${summary[@]}"
-	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s; to repeat: ${sample:+CI_SAMPLE=$sample }$0 ${failed[*]}"
-	echo "ci: all green in $SECONDS s"
-}
 
 apt_install() {
 	local sudo=()
@@ -83,7 +48,7 @@ sqlite_tests() {
 }
 
 # These packages of internal/test/external need nothing but Go. rig_tests [FLAG]... tests them.
-rigs=(./costtest ./fleettest ./modeltest ./scale ./soak/... ./valuetest)
+rigs=(./changedtests ./citest ./costtest ./fleettest ./modeltest ./scale ./soak/... ./valuetest)
 rig_tests() { go -C internal/test/external test -vet=off -count=1 -timeout 2h "$@" "${rigs[@]}"; }
 
 tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
@@ -115,20 +80,17 @@ race() {
 	go test $race_flags -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
 }
 
-# compile_for OS/ARCH MODULE [PACKAGE]... compiles the module's packages and tests for another platform, without optimizing or linking.
-# With -trimpath, a nested module would compile the main module again.
-compile_for() {
-	echo "$1: module $2, with its tests"
-	local packages=("${@:3}")
-	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" list -tags sqlite,upgrade,whitebox -gcflags='all=-N -l -dwarf=false' -export -test "${packages[@]:-./...}" >/dev/null
+# race_each [FLAG]... does that for each package in its input, one on each processor.
+race_each() {
+	export -f race
+	xargs -P "$(nproc)" -I {} bash -c 'race "$@"' race {} "$@"
 }
 
-# cross_build DIR OS/ARCH builds the command in DIR for another platform.
-cross_build() {
-	local gowork=off
-	[ ! -e "$1/go.mod" ] || gowork=$(workspace "$1")
-	echo "$2: $1"
-	GOWORK=$gowork GOOS=${2%/*} GOARCH=${2#*/} go -C "$1" build -trimpath -ldflags='-s -w' -o /dev/null .
+# go_for OS/ARCH MODULE COMMAND [ARGUMENT]... runs go vet or go build in a module for a platform, without optimizing.
+# go vet also finds what does not compile there, and generates no code for the tests.
+go_for() {
+	echo "$1: go $3 in module $2"
+	GOWORK=$(workspace "$2") GOOS=${1%/*} GOARCH=${1#*/} go -C "$2" "$3" -tags sqlite,upgrade,whitebox -gcflags='all=-N -l -dwarf=false' "${@:4}"
 }
 
 # simulate FLAG... runs the simulator's seed sweeps.

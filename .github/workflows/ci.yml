@@ -44,17 +44,13 @@ jobs:
         if: ${{ !cancelled() }}
         run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY"
 
-  # A push may hold several commits, so each also runs the two parts of the step race that the job above leaves out.
+  # In the job above, the race detector only takes its turn. Here it has a machine of its own.
   race:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        offset: [1, 2]
     container:
       image: golang:1.27-bookworm
-      options: --init
+      options: --init --privileged
     steps:
       - uses: actions/checkout@v5
         with:
@@ -68,4 +64,4 @@ jobs:
           key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}-${{ github.sha }}
           restore-keys: go-${{ hashFiles('**/go.sum', '.ci/lint') }}-
       - run: chown -R "$(id -u)" .
-      - run: CI_SAMPLE=$(($(git rev-list --count HEAD) + ${{ matrix.offset }})) .ci/run race
+      - run: .ci/run race race-modules

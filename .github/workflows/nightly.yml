@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - id: list
         shell: bash
-        run: .ci/long --list | jq -Rrn '"scripts=\([".ci/long " + inputs, ".ci/vulncheck"])"' >>"$GITHUB_OUTPUT"
+        run: .ci/long --list | jq -Rrn '"scripts=\([".ci/long " + inputs, ".ci/release-check", ".ci/vulncheck"])"' >>"$GITHUB_OUTPUT"
 
   nightly:
     needs: list
@@ -38,7 +38,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v3 # installs Kubernetes and Compose
+      - uses: mamba-org/setup-micromamba@v3 # installs Kubernetes, Compose, the S3 server and the clients' tools
         with:
           init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user

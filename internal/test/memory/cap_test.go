@@ -31,7 +31,7 @@ type capLoad struct {
 }
 
 // The kernel enforces the container's size of the sizing rule, while many callers write at once.
-// With -short, as in .ci/run, one voter gets the first load.
+// With -short, as in .ci/run rigs, one voter gets the first load.
 func TestVotersUnderAMemoryCap(t *testing.T) {
 	loads := []capLoad{
 		{"large_values", false, kv.MaxValue, 1, 2},

@@ -1,7 +1,8 @@
 // Package upgradetest checks the checkout against each release, whose source it takes from the git history:
 //
-//	.ci/upgrade-check -short   without patch releases and the slow tests; for every change
-//	.ci/upgrade-check          everything
+//	.ci/upgrade-check                   everything, as in .ci/release-check
+//	.ci/upgrade-check -short            without patch releases and the slow tests
+//	.ci/upgrade-check -short -older N   also with only the last release and one older one, as in .ci/run
 //
 // Each node is a process of the program in the agent directory, on loopback and real files.
 //
@@ -16,8 +17,9 @@
 // Of each release that the checkout runs beside, from build level version.Oldest on:
 //
 //   - Rolling upgrade: Nodes are upgraded under load, rolled back, upgraded again and finalized. No call fails or is
-//     lost, and replicas have equal hashes. The slow tests add crashes, a cluster that has held its version, and
-//     every kind of value in payloads, results, checkpoints, maps, sagas, outbox rows and the API.
+//     lost, and replicas have equal hashes. The slow tests add a leader that is upgraded last, crashes, a cluster that
+//     has held its version, and every kind of value in payloads, results, checkpoints, maps, sagas, outbox rows and
+//     the API.
 //
 // Of every release:
 //
@@ -34,5 +36,5 @@
 //
 // Add it to features in the agent, with the build level of the next release as since. The agent is built with the
 // tag releaseN for a release of level N, so put code that needs a newer API in a file that excludes the older tags.
-// Every file also needs the tag upgrade. Until that release is listed, only .ci/long upgrade runs the feature.
+// Every file also needs the tag upgrade. Until that release is listed, only a run without -short has the feature.
 package upgradetest

@@ -1,4 +1,4 @@
-// Package clients calls agents with programs in other languages. Run it with .ci/run api.
+// Package clients calls agents with programs in other languages. Run it with .ci/run clients.
 package clients
 
 import (

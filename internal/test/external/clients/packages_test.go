@@ -57,7 +57,7 @@ func (p project) checkTypes(checker []string, file, program string, mistakes ...
 // packed returns the version of the clients, and the path of a package without its suffix.
 func packed(t *testing.T) (version, stem string) {
 	dir := os.Getenv("CLIENT_PACKAGES")
-	require.NotEmpty(t, dir, "run this test with .ci/run api, which builds the packages")
+	require.NotEmpty(t, dir, "run this test with .ci/run clients, which builds the packages")
 	var manifest struct{ Version string }
 	require.NoError(t, json.Unmarshal([]byte(readFile(t, "../../../../examples/clients/package.json")), &manifest))
 	return manifest.Version, filepath.Join(dir, "clatter-"+manifest.Version)

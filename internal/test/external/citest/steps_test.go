@@ -1,0 +1,97 @@
+//go:build linux
+
+package citest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
+)
+
+func TestEveryRunHasAsManyStepsAndAllTakeTheirTurn(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, "")
+	r.sh("bash .ci/release-check")
+	ofRelease := r.ran()
+	require.ElementsMatch(t, strings.Fields(r.sh(`. .ci/steps.sh; . .ci/checks.sh; compgen -A function step_ | grep -v 'compat\|snippets' | cut -c6- | sed 's/$/:/'`)),
+		ofRelease, "the steps upgrade and test include the two others")
+
+	const runs = 20
+	counts, parts := map[int]bool{}, map[string][]string{}
+	for sample := range runs {
+		r.sh(fmt.Sprintf("CI_SAMPLE=%d bash .ci/run", sample))
+		steps := r.ran()
+		counts[len(steps)] = true
+		for _, step := range steps {
+			name, part, _ := strings.Cut(step, ":")
+			parts[name] = append(parts[name], part)
+		}
+	}
+	require.Len(t, counts, 1)
+	for _, name := range []string{"lint", "vet", "test", "compat", "golden"} {
+		require.Len(t, parts[name], runs, name)
+	}
+	for _, step := range ofRelease {
+		name := strings.TrimSuffix(step, ":")
+		if slices.Contains([]string{"upgrade", "soak", "memory", "platforms"}, name) {
+			continue
+		}
+		require.GreaterOrEqual(t, len(parts[name]), 2, name)
+		if parts[name][0] != "" {
+			require.Equal(t, []string{"0", "1"}, parts[name][:2], name)
+		}
+	}
+}
+
+func TestPartsHaveALimitedSizeAndCoverEverything(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, "")
+	require.Equal(t, "1 4 7\n2 5\n3 6\n1 4 7\n1 2 3 4 5 6 7\n", r.sh(`. .ci/steps.sh; for n in 0 1 2 3 ''; do seq 7 | part "$n" 3 | xargs; done`))
+}
+
+func TestAFailureStopsOnlyItsOwnStep(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `step_gofmt() { false; true; }; step_lint() { echo finding; false; }`)
+	out := r.fails("bash .ci/run gofmt lint test:3 vet")
+	require.ElementsMatch(t, []string{"downloads ok", "gofmt FAILED", "lint FAILED", "test:3 ok", "vet ok"}, summary(out))
+	require.Contains(t, out, "finding")
+	require.Contains(t, out, "to repeat: .ci/run gofmt lint\n")
+
+	for _, step := range []string{"tests", "test:", "test:x", "test:08", "--all"} {
+		require.Contains(t, r.fails("bash .ci/run "+step), "unknown step '"+step+"'")
+	}
+}
+
+func TestAReleaseCheckResumesOnTheSameCommit(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `
+		step_golden() { [ -e "$TOP/repaired" ]; }
+		step_soak() {
+			[ ! -e "$TOP/repaired" ] || return 0
+			trap 'touch "$tmp/stopped" && touch "$TOP/stopped"' EXIT
+			echo soaking
+			sleep 600
+		}`)
+	first := proc.Start(t, r.command("exec bash .ci/release-check"))
+	require.NoError(t, first.Await("soaking"))
+	require.Error(t, first.Stop(syscall.SIGINT))
+	r.sh(`rm "$TOP/stopped"`) // the step has stopped its servers
+	require.Contains(t, r.ran(), "test:")
+
+	out := r.sh(`touch "$TOP/repaired" && bash .ci/release-check`)
+	resumed := r.ran()
+	require.NotContains(t, resumed, "test:")
+	require.Contains(t, resumed, "memory:")
+	require.Subset(t, summary(out), []string{"test ok", "golden FAILED", "golden ok", "soak ok", "memory ok"})
+	require.NotContains(t, summary(out), "soak FAILED")
+
+	r.commit()
+	r.sh("bash .ci/release-check")
+	require.Contains(t, r.ran(), "test:")
+}
