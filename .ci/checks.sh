@@ -7,6 +7,7 @@
 export GOGC=${GOGC:-300} # trades memory for processor time, in the toolchain and the tests
 
 # The other steps use real time or the network, or choose their ports from the same range, so they run in turn.
+# These can wait long for a processor, so their tests need a -timeout of hours.
 background_steps=(vet lint imports matrix simulator operations 32bit platforms)
 
 step_downloads() {
@@ -51,16 +52,16 @@ step_test() {
 	local large_tests=120 parts flags=(-timeout 20m -vet=off) # vet is a step of its own
 	need_dig # or the DNS server's test with it is skipped
 	need_namespaces # likewise the tests with UDP blocked
+	go test -count=1 -vet=off -v ./internal/test/kit/netns >"$tmp/out" || { cat "$tmp/out" && return 1; }
+	! grep -B 1 -e '--- SKIP' "$tmp/out" || fail "the tests that need a network namespace would be skipped; allow user namespaces, or run as root"
+
 	if [ $# = 1 ]; then
 		parts=$(test_files ./... | xargs -d '\n' grep -hE '^[[:space:]]testsize\.Large' | awk -v size=$large_tests 'END { print int(NR / size) + 1 }')
 		CLATTER_TESTS=$(($1 % parts + 1))/$parts
 	fi
-	in_clone || flags+=(-count=1) # see continue_in_clone
+	[ $# = 1 ] && in_clone || flags+=(-count=1) # see continue_in_clone
 	echo "CLATTER_TESTS=$CLATTER_TESTS"
 	readme_tests "${flags[@]}"
-
-	go test -count=1 -vet=off -v ./internal/test/kit/netns >"$tmp/out"
-	! grep -B 1 -e '--- SKIP' "$tmp/out" || fail "the tests that need a network namespace were skipped; allow user namespaces, or run as root"
 }
 
 # require_tests MODULE PACKAGE PATTERN runs the tests that match, and fails if there is none or one is skipped.
@@ -98,8 +99,8 @@ step_quickstart() {
 	tail -n 1 "$tmp/served"
 }
 
-# The last release's programs, the rolling upgrades, and the data of all minor releases. A part has the last release
-# and one older one.
+# The last release's programs, the rolling upgrades, and the data of all minor releases. A part has the data of only
+# the last release and one older one.
 step_compat() { .ci/upgrade-check -short ${1:+-older "$1"}; }
 
 step_size() {
@@ -159,6 +160,7 @@ step_browser() { browser_tests; }
 # The short and LargeRaced tests of the main module, under the race detector. A part has up to 16 packages.
 step_race() {
 	local packages
+	need_dig
 	need_namespaces
 	need_race_detector
 	packages=$(race_packages | part "${1:-}" 16)
@@ -183,12 +185,12 @@ step_race_modules() {
 
 # Every cell of the matrix, and every case of a full site. A part has a tenth of the cells.
 step_matrix() {
-	local matrix=(go -C internal/test/external test -vet=off -count=1 -timeout 60m ./matrix)
+	local matrix=(go -C internal/test/external test -vet=off -count=1 -timeout 2h ./matrix)
 	if [ $# = 1 ]; then
 		"${matrix[@]}" -matrix.sample "$1"
 	else
 		"${matrix[@]}" -matrix.all
-		go test -vet=off -count=1 ./node/nodetest -run TestAFullSiteKeepsServing -fullsite.all
+		go test -vet=off -count=1 -timeout 2h ./node/nodetest -run TestAFullSiteKeepsServing -fullsite.all
 	fi
 }
 
@@ -204,14 +206,14 @@ step_simulator() {
 
 # 20 of the 2000 seeds in .ci/long. Each part has others.
 step_operations() {
-	go test ./node/nodetest -vet=off -count=1 -timeout 60m -run '^TestOperations' -operations.seed $((${1:-0} % 100 * 20)) -operations.seeds 20
+	go test ./node/nodetest -vet=off -count=1 -timeout 2h -run '^TestOperations' -operations.seed $((${1:-0} % 100 * 20)) -operations.seeds 20
 }
 
 # The state machine, the log and the golden files on a 32-bit system, where a value can also overflow at run time.
 step_32bit() {
 	export GOARCH=386
-	go test -vet=off -count=1 -short ./internal/{codec,command,wire} ./internal/machine/... ./consensus/internal/core/wal
-	go test -vet=off -count=1 -run '^TestAReleased' ./node ./internal/machine
+	go test -vet=off -count=1 -timeout 2h -short ./internal/{codec,command,wire} ./internal/machine/... ./consensus/internal/core/wal
+	go test -vet=off -count=1 -timeout 2h -run '^TestAReleased' ./node ./internal/machine
 }
 
 # The installable modules compile for the other supported systems, with their tests, and both commands link there.
@@ -222,6 +224,7 @@ step_platforms() {
 		go_for $platform . build -o /dev/null ./node/cmd/clatter
 		go_for $platform consensus/bft/replica/cmd/clatter-bft build -o /dev/null .
 	done
+	go_for linux/386 internal/test/external vet ./databases/sqlite ./matrix "${rigs[@]}" # the nightly workflow runs these on the others
 }
 
 # The upgrade and the rollback, also with crashes and in Byzantine mode, and the data of every release.

@@ -7,7 +7,11 @@ clone=${XDG_CACHE_HOME:-$HOME/.cache}/clatter-ci
 
 in_clone() { [ "${CI_CLONE_PID:-}" = $$ ]; }
 
-has_changes() { [ -n "$(git status --porcelain --untracked-files=normal --ignore-submodules=none)" ]; }
+has_changes() {
+	local changes
+	changes=$(git status --porcelain --untracked-files=normal) || fail "cannot tell whether the work tree has changes"
+	[ -n "$changes" ]
+}
 
 # lock_clone [FLAG]... locks the clone until the script ends. The flags are those of flock.
 lock_clone() {

@@ -60,11 +60,16 @@ run_step() {
 }
 
 # start_lane NICENESS STEP... starts to run the steps in turn, in a process group that can be stopped as a whole.
-# A step that is stopped leaves no result.
+# The group also ends if this script is killed. A step that is stopped leaves no result.
 start_lane() {
 	set -m
 	(
 		set +m
+		lane=$BASHPID
+		{
+			while kill -0 $$ && kill -0 $lane; do sleep 0.5; done
+			kill -- -$lane
+		} >/dev/null 2>&1 9>&- &
 		[ "$1" = 0 ] || renice -n "$1" -p $BASHPID >/dev/null
 		for step in "${@:2}"; do run_step "$step"; done
 	) </dev/null &
@@ -82,6 +87,8 @@ stop_lanes() {
 	done
 } 2>/dev/null
 
+show_background() { [ ! -e "$runner_dir/output" ] || { cat "$runner_dir/output" && rm "$runner_dir/output"; } || true; }
+
 # run_steps STEP... runs the steps, and ends with the list of their results. A failure does not stop the later steps,
 # so one run reports everything. The last line names the steps that failed.
 run_steps() {
@@ -90,10 +97,11 @@ run_steps() {
 		[[ $step =~ ^[a-z0-9-]+(:(0|[1-9][0-9]{0,8}))?$ ]] && declare -F "$(function_of "$step")" >/dev/null ||
 			fail "unknown step '$step'; usage: $0 [STEP[:NUMBER]]...; the steps are:" $(compgen -A function step_ | cut -d_ -f2- | tr _ -)
 	done
+	[ -z "$(printf '%s\n' "$@" | sort | uniq -d)" ] || fail "a step is named twice; .ci/repeat repeats tests"
 
 	runner_dir=$(mktemp -d)
 	chmod o+x "$runner_dir" # some servers run as another user
-	trap 'stop_lanes; rm -rf "$runner_dir"' EXIT
+	trap 'stop_lanes; show_background; rm -rf "$runner_dir"' EXIT
 	trap 'echo "ci: interrupted" >&2; exit 130' INT TERM HUP
 	journal=${journal:-$runner_dir/journal}
 	touch "$journal"
@@ -119,7 +127,7 @@ run_steps() {
 		start_lane 19 "${background[@]}" >"$runner_dir/output" 2>&1
 		start_lane 0 "${foreground[@]}"
 		wait
-		cat "$runner_dir/output"
+		show_background
 	fi
 
 	echo "=== summary"

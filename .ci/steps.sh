@@ -96,7 +96,7 @@ go_for() {
 # simulate FLAG... runs the simulator's seed sweeps.
 simulate() {
 	echo "go test ./consensus/internal/core/sim $*"
-	go test ./consensus/internal/core/sim -count=1 -timeout 60m "$@"
+	go test ./consensus/internal/core/sim -count=1 -timeout 2h "$@"
 }
 sweeps='^(TestNoSeed|TestVotesChange|TestAMajority)'
 

@@ -149,7 +149,7 @@ func TestTheSnapshotsAndBackupsOfAReleaseOpen(t *testing.T) {
 
 func TestTheDataOfAReleaseSurvivesFinalization(t *testing.T) {
 	t.Parallel()
-	forBuilds(t, releasesWhere(func(level int) bool { return level < version.Newest }), func(t *testing.T, r *build) {
+	forBuilds(t, releasesWhere(func(level int) bool { return level < version.Newest && hasTurn(level) }), func(t *testing.T, r *build) {
 		all, manifests, _ := fillSnapshotAndLog(t, r)
 		restartAll(t, all)
 		eventually(t, "the finalization", func() bool { return all[0].fails("finalize") == nil })

@@ -2,7 +2,7 @@
 //
 //	.ci/upgrade-check                   everything, as in .ci/release-check
 //	.ci/upgrade-check -short            without patch releases and the slow tests
-//	.ci/upgrade-check -short -older N   also with only the last release and one older one, as in .ci/run
+//	.ci/upgrade-check -short -older N   also with the data of only the last release and one older one, as in .ci/run
 //
 // Each node is a process of the program in the agent directory, on loopback and real files.
 //

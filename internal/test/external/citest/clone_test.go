@@ -45,6 +45,7 @@ func TestLocalChangesAndASecondRunAreCheckedInPlace(t *testing.T) {
 	r.sh("git config status.showUntrackedFiles no && touch new.go")
 	require.Contains(t, r.sh("bash .ci/run where"), here)
 	require.Contains(t, r.fails("bash .ci/release-check"), "the work tree has changes")
+	require.Contains(t, r.fails("echo broken >.git/index && bash .ci/run where"), "cannot tell")
 }
 
 func TestAResultIsReusedOnlyForTheSameCommit(t *testing.T) {

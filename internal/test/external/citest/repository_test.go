@@ -55,7 +55,7 @@ func (r *repository) command(line string) *exec.Cmd {
 	cmd := exec.Command("bash", "-c", line)
 	cmd.Dir = r.dir
 	cmd.Env = []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + r.top, "TOP=" + r.top, "GOPROXY=off", "GIT_CONFIG_NOSYSTEM=1",
+		"PATH=" + os.Getenv("PATH"), "HOME=" + r.top, "TOP=" + r.top, "TMPDIR=" + r.top, "GOPROXY=off", "GIT_CONFIG_NOSYSTEM=1",
 		"XDG_CONFIG_HOME=" + userConfig(r.t), // a new one would start a process for Go's telemetry, which outlives the test
 		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.com", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.com",
 	}

@@ -3,8 +3,8 @@
 package citest
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,8 +24,11 @@ func TestEveryRunHasAsManyStepsAndAllTakeTheirTurn(t *testing.T) {
 
 	const runs = 20
 	counts, parts := map[int]bool{}, map[string][]string{}
-	for sample := range runs {
-		r.sh(fmt.Sprintf("CI_SAMPLE=%d bash .ci/run", sample))
+	for range runs {
+		r.sh("bash .ci/run")
+		for range 8 { // as many as a cycle has runs
+			r.commit()
+		}
 		steps := r.ran()
 		counts[len(steps)] = true
 		for _, step := range steps {
@@ -44,9 +47,41 @@ func TestEveryRunHasAsManyStepsAndAllTakeTheirTurn(t *testing.T) {
 		}
 		require.GreaterOrEqual(t, len(parts[name]), 2, name)
 		if parts[name][0] != "" {
-			require.Equal(t, []string{"0", "1"}, parts[name][:2], name)
+			first, err := strconv.Atoi(parts[name][0])
+			require.NoError(t, err)
+			require.Equal(t, strconv.Itoa(first+1), parts[name][1], name)
 		}
 	}
+}
+
+func TestTheTurnsMoveOnlyForANewCommitAfterAGreenRun(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `step_gofmt() { [ -e "$TOP/repaired" ]; }`)
+	r.fails("bash .ci/run")
+	failed := r.ran()
+
+	r.commit()
+	r.sh(`touch "$TOP/repaired" && bash .ci/run gofmt && CI_SAMPLE=77 bash .ci/run`)
+	require.Contains(t, r.ran(), "test:77")
+	for range 2 {
+		r.commit()
+		r.sh("git reset -q --hard HEAD~ && bash .ci/run")
+		require.ElementsMatch(t, failed, r.ran())
+	}
+
+	r.commit()
+	r.sh("bash .ci/run")
+	require.NotSubset(t, failed, r.ran())
+}
+
+func TestAKilledRunStopsItsSteps(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `step_gofmt() { flock "$TOP/running" sh -c 'echo started && sleep 600'; }`)
+	run := proc.Start(t, r.command("exec bash .ci/run gofmt test"))
+	require.NoError(t, run.Await("started"))
+	require.NoError(t, run.Signal(syscall.SIGKILL))
+	r.sh(`flock -w 60 "$TOP/running" true && flock -w 60 ~/.cache/clatter-ci.lock true`)
+	require.Empty(t, r.ran())
 }
 
 func TestPartsHaveALimitedSizeAndCoverEverything(t *testing.T) {
@@ -63,6 +98,7 @@ func TestAFailureStopsOnlyItsOwnStep(t *testing.T) {
 	require.Contains(t, out, "finding")
 	require.Contains(t, out, "to repeat: .ci/run gofmt lint\n")
 
+	require.Contains(t, r.fails("bash .ci/run test test"), "named twice")
 	for _, step := range []string{"tests", "test:", "test:x", "test:08", "--all"} {
 		require.Contains(t, r.fails("bash .ci/run "+step), "unknown step '"+step+"'")
 	}
@@ -71,10 +107,12 @@ func TestAFailureStopsOnlyItsOwnStep(t *testing.T) {
 func TestAReleaseCheckResumesOnTheSameCommit(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, `
+		step_lint() { echo linted && touch "$TOP/linted"; }
 		step_golden() { [ -e "$TOP/repaired" ]; }
 		step_soak() {
 			[ ! -e "$TOP/repaired" ] || return 0
 			trap 'touch "$tmp/stopped" && touch "$TOP/stopped"' EXIT
+			until [ -e "$TOP/linted" ]; do sleep 0.1; done
 			echo soaking
 			sleep 600
 		}`)
@@ -82,6 +120,7 @@ func TestAReleaseCheckResumesOnTheSameCommit(t *testing.T) {
 	require.NoError(t, first.Await("soaking"))
 	require.Error(t, first.Stop(syscall.SIGINT))
 	r.sh(`rm "$TOP/stopped"`) // the step has stopped its servers
+	require.Equal(t, 1, first.Stdout.Count("linted"), "the output of the background")
 	require.Contains(t, r.ran(), "test:")
 
 	out := r.sh(`touch "$TOP/repaired" && bash .ci/release-check`)
