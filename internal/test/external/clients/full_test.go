@@ -133,6 +133,9 @@ func requireEvents(t *testing.T, events <-chan string, expected ...string) {
 var refusedHandlers = map[string]string{
 	"py": `
 import pickle
+if sys.version_info < (3, 11):  # as the package exceptiongroup supplies it there
+    class ExceptionGroup(Exception):
+        exceptions = property(lambda self: tuple(self.args[1]))
 refusals = []
 def handle(task):
     try:
