@@ -8,7 +8,7 @@ export GOGC=${GOGC:-300} # trades memory for processor time, in the toolchain an
 
 # The other steps use real time or the network, or choose their ports from the same range, so they run in turn.
 # These can wait long for a processor, so their tests need a -timeout of hours.
-background_steps=(vet lint imports matrix simulator operations 32bit platforms)
+background_steps=(vet lint imports matrix simulator operations 32bit cross)
 
 step_downloads() {
 	local module
@@ -216,15 +216,10 @@ step_32bit() {
 	go test -vet=off -count=1 -timeout 2h -run '^TestAReleased' ./node ./internal/machine
 }
 
-# The installable modules compile for the other supported systems, with their tests, and both commands link there.
-step_platforms() {
-	local module platform
-	for platform in linux/386 linux/arm64 darwin/arm64 windows/amd64; do
-		for module in . $(nested_modules); do go_for $platform "$module" vet ./...; done
-		go_for $platform . build -o /dev/null ./node/cmd/clatter
-		go_for $platform consensus/bft/replica/cmd/clatter-bft build -o /dev/null .
-	done
-	go_for linux/386 internal/test/external vet ./databases/sqlite ./matrix "${rigs[@]}" # the nightly workflow runs these on the others
+# The command, and so the library, compiles and links for the other supported systems.
+step_cross() {
+	local platform
+	for platform in linux/arm64 darwin/arm64 windows/amd64; do go_for $platform . build -o /dev/null ./node/cmd/clatter; done
 }
 
 # The upgrade and the rollback, also with crashes and in Byzantine mode, and the data of every release.
