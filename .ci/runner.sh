@@ -10,6 +10,8 @@ background_steps=()
 # If a script sets this to a file that lasts, a step that has passed is not repeated.
 journal=
 
+lanes=() # the process groups of start_lane that may still run
+
 # part N SIZE divides the lines of its input into parts of at most SIZE, and prints the one that N selects.
 # If N is empty, it prints all lines.
 part() {
@@ -73,15 +75,22 @@ start_lane() {
 		[ "$1" = 0 ] || renice -n "$1" -p $BASHPID >/dev/null
 		for step in "${@:2}"; do run_step "$step"; done
 	) </dev/null &
+	lanes+=($!)
 	set +m
+}
+
+# await_lanes waits for the lanes, and stops the step that a killed one has left behind.
+await_lanes() {
+	local lane
+	for lane in "${lanes[@]}"; do wait "$lane" || kill -- "-$lane" 2>/dev/null || true; done
+	lanes=()
 }
 
 # stop_lanes gives the steps ten seconds to stop their servers.
 stop_lanes() {
-	local lane lanes
-	lanes=$(jobs -p)
-	for lane in $lanes; do kill -- "-$lane" || true; done
-	for lane in $lanes; do
+	local lane
+	for lane in "${lanes[@]}"; do kill -- "-$lane" || true; done
+	for lane in "${lanes[@]}"; do
 		for _ in {1..100}; do kill -0 -- "-$lane" && sleep 0.1 || break; done
 		kill -KILL -- "-$lane" || true
 	done
@@ -119,14 +128,14 @@ run_steps() {
 	go version
 	if [ ${#foreground[@]} = 0 ] || [ ${#background[@]} = 0 ]; then
 		start_lane 0 "${foreground[@]}" "${background[@]}"
-		wait
+		await_lanes
 	else
 		set -- downloads "$@"
 		passed downloads || start_lane 0 downloads
-		wait
+		await_lanes
 		start_lane 19 "${background[@]}" >"$runner_dir/output" 2>&1
 		start_lane 0 "${foreground[@]}"
-		wait
+		await_lanes
 		show_background
 	fi
 

@@ -42,7 +42,7 @@ func TestEveryRunHasAsManyStepsAndAllTakeTheirTurn(t *testing.T) {
 	}
 	for _, step := range ofRelease {
 		name := strings.TrimSuffix(step, ":")
-		if slices.Contains([]string{"upgrade", "soak", "memory", "platforms"}, name) {
+		if slices.Contains([]string{"upgrade", "soak", "memory", "cross"}, name) {
 			continue
 		}
 		require.GreaterOrEqual(t, len(parts[name]), 2, name)
@@ -82,6 +82,18 @@ func TestAKilledRunStopsItsSteps(t *testing.T) {
 	require.NoError(t, run.Signal(syscall.SIGKILL))
 	r.sh(`flock -w 60 "$TOP/running" true && flock -w 60 ~/.cache/clatter-ci.lock true`)
 	require.Empty(t, r.ran())
+}
+
+// A command such as pkill -f ends the script and its subshells at once, but not the programs that they have started.
+func TestAStepStopsWhenAllShellsOfItsRunAreTerminated(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `step_gofmt() {
+		echo $BASHPID $! $lane $$ >"$TOP/shells"
+		flock "$TOP/running" sh -c 'echo started && sleep 600'
+	}`)
+	run := proc.Start(t, r.command("exec bash .ci/run gofmt"))
+	require.NoError(t, run.Await("started"))
+	r.sh(`kill $(cat "$TOP/shells") || true; flock -w 30 "$TOP/running" true`)
 }
 
 func TestPartsHaveALimitedSizeAndCoverEverything(t *testing.T) {
