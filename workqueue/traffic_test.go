@@ -86,39 +86,50 @@ func TestAFullQueueAnswersPromptlyAgainAfterAStall(t *testing.T) {
 func TestOverloadCostsOnlyTheExcessOfSubmits(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
-	const capacity = 150 // calls a second
-	payload := make([]byte, 8000)
 
+	// The gates of several queues overshoot and cut in cycles of about five seconds, whose phase follows the
+	// order of goroutines. One cluster's share is therefore a draw: for a dozen, about 0.72 with a deviation of 0.06.
 	for name, load := range map[string]struct {
-		queues, rate int
-		useful       float64 // the least share of the capacity; it is usually above 0.8
-	}{"one queue": {1, 700, 0.7}, "a dozen": {12, 300, 0.6}} {
+		queues, rate, clusters int
+		useful                 float64 // the least mean share of the capacity
+	}{"one queue": {1, 700, 1, 0.7}, "a dozen": {12, 300, 6, 0.6}} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, queues := followerQueues(t, load.queues, workqueue.Config{})
-				c.SetLinks(memnet.Rule{Delay: time.Millisecond, Rate: capacity * len(payload)})
-
-				var patient sync.WaitGroup
-				patient.Go(func() {
-					<-time.After(5 * time.Second)
-					began := time.Now()
-					_, err := queues[0].Submit(t.Context(), payload)
-					assert.NoError(t, err)
-					assert.Less(t, time.Since(began), 4*time.Second, "a caller without a deadline does not starve")
-				})
-
-				const warm, measured = 5, 5 // seconds
-				var served atomic.Int64
-				arrive(t, load.rate, warm+measured, func(ctx context.Context, i int) {
-					_, err := queues[i%load.queues].Submit(ctx, payload, workqueue.OrderKey(fmt.Sprint(i%5)))
-					if err == nil && i >= warm*load.rate {
-						served.Add(1)
-					}
-				})
-				patient.Wait()
-				t.Logf("%.2f of the capacity is useful", float64(served.Load())/measured/capacity)
-				require.Greater(t, float64(served.Load())/measured/capacity, load.useful)
-			})
+			var sum float64
+			for range load.clusters {
+				synctest.Test(t, func(t *testing.T) { sum += usefulShare(t, load.queues, load.rate) })
+			}
+			require.Greater(t, sum/float64(load.clusters), load.useful)
 		})
 	}
+}
+
+// usefulShare overloads a narrow link with submits, and returns the share of its capacity that goes to those that succeed.
+func usefulShare(t *testing.T, count, perSecond int) float64 {
+	const capacity = 150 // calls a second
+	payload := make([]byte, 8000)
+	c, queues := followerQueues(t, count, workqueue.Config{})
+	c.SetLinks(memnet.Rule{Delay: time.Millisecond, Rate: capacity * len(payload)})
+
+	var patient sync.WaitGroup
+	patient.Go(func() {
+		<-time.After(5 * time.Second)
+		began := time.Now()
+		_, err := queues[0].Submit(t.Context(), payload)
+		assert.NoError(t, err)
+		assert.Less(t, time.Since(began), 4*time.Second, "a caller without a deadline does not starve")
+	})
+
+	const warm, measured = 5, 5 // seconds
+	var served atomic.Int64
+	arrive(t, perSecond, warm+measured, func(ctx context.Context, i int) {
+		_, err := queues[i%count].Submit(ctx, payload, workqueue.OrderKey(fmt.Sprint(i%5)))
+		if err == nil && i >= warm*perSecond {
+			served.Add(1)
+		}
+	})
+	patient.Wait()
+
+	share := float64(served.Load()) / measured / capacity
+	t.Logf("%.2f of the capacity is useful", share)
+	return share
 }
