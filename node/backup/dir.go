@@ -10,12 +10,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wait"
+	"github.com/clatter-go/clatter/node/backup/internal/dirsync"
 )
 
 // Dir is a [Store] in a directory that all nodes share, such as a Compose volume or a network mount.
@@ -105,7 +104,7 @@ func (d Dir) write(ctx context.Context, name string, r io.Reader, size int64, pu
 	}
 	folder := filepath.Dir(path)
 	if err = os.Mkdir(folder, 0o700); err == nil {
-		err = syncNames(ctx, string(d))
+		err = dirsync.Sync(ctx, string(d))
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -122,20 +121,7 @@ func (d Dir) write(ctx context.Context, name string, r io.Reader, size int64, pu
 	if err := publish(f.Name(), path); err != nil {
 		return err
 	}
-	return syncNames(ctx, folder)
-}
-
-// syncNames makes the names in a directory durable. Some network and FUSE file systems refuse that. No retry
-// would help, and a new cluster would never serve, so such a refusal is only a warning.
-func syncNames(ctx context.Context, dir string) error {
-	err := vfs.OS().SyncDir(dir)
-	for _, refusal := range []error{syscall.EINVAL, syscall.EBADF, errors.ErrUnsupported, fs.ErrPermission} {
-		if errors.Is(err, refusal) {
-			callctx.ReportUnsynced(ctx, err)
-			return nil
-		}
-	}
-	return err
+	return dirsync.Sync(ctx, folder)
 }
 
 // Get opens a file.

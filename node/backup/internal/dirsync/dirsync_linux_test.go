@@ -1,4 +1,4 @@
-package backup
+package dirsync
 
 import (
 	"io/fs"
@@ -15,10 +15,10 @@ func TestOnlyARefusalToSyncADirectoryIsAWarning(t *testing.T) {
 	var reported error
 	ctx := callctx.WithUnsyncedReport(t.Context(), func(cause error) { reported = cause })
 
-	require.NoError(t, syncNames(ctx, t.TempDir()))
-	require.ErrorIs(t, syncNames(ctx, filepath.Join(t.TempDir(), "unmounted")), fs.ErrNotExist)
+	require.NoError(t, Sync(ctx, t.TempDir()))
+	require.ErrorIs(t, Sync(ctx, filepath.Join(t.TempDir(), "unmounted")), fs.ErrNotExist)
 	require.NoError(t, reported)
 
-	require.NoError(t, syncNames(ctx, "/proc")) // which has no sync
+	require.NoError(t, Sync(ctx, "/proc")) // which has no sync
 	require.ErrorIs(t, reported, syscall.EINVAL)
 }
