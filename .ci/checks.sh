@@ -58,8 +58,10 @@ step_test() {
 	if [ $# = 1 ]; then
 		parts=$(test_files ./... | xargs -d '\n' grep -hE '^[[:space:]]testsize\.Large' | awk -v size=$large_tests 'END { print int(NR / size) + 1 }')
 		CLATTER_TESTS=$(($1 % parts + 1))/$parts
+		flags+=("$(reuse_flag)")
+	else
+		flags+=(-count=1)
 	fi
-	[ $# = 1 ] && in_clone || flags+=(-count=1) # see continue_in_clone
 	echo "CLATTER_TESTS=$CLATTER_TESTS"
 	readme_tests "${flags[@]}"
 }
@@ -80,7 +82,10 @@ step_golden() {
 }
 
 # The manual's snippets compile.
-step_snippets() { require_tests . ./internal/test/doccheck '^TestSnippets'; }
+step_snippets() {
+	go mod download # the test builds them without the network
+	require_tests . ./internal/test/doccheck '^TestSnippets'
+}
 
 step_quickstart() {
 	go build -o "$tmp/quickstart" ./examples/quickstart # the time limit below is not for compiling
@@ -216,10 +221,13 @@ step_32bit() {
 	go test -vet=off -count=1 -timeout 2h -run '^TestAReleased' ./node ./internal/machine
 }
 
-# The command, and so the library, compiles and links for the other supported systems.
+# The main module and Byzantine mode compile for the other supported systems, and their commands link there.
 step_cross() {
 	local platform
-	for platform in linux/arm64 darwin/arm64 windows/amd64; do go_for $platform . build -o /dev/null ./node/cmd/clatter; done
+	for platform in linux/arm64 darwin/arm64 windows/amd64; do
+		go_for $platform . build $(go list -f '{{if .GoFiles}}{{.ImportPath}}{{end}}' ./{node,membership,consensus,transport,workqueue}/...)
+		go_for $platform consensus/bft/replica/cmd/clatter-bft build -o /dev/null .
+	done
 }
 
 # The upgrade and the rollback, also with crashes and in Byzantine mode, and the data of every release.

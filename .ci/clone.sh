@@ -13,6 +13,13 @@ has_changes() {
 	[ -n "$changes" ]
 }
 
+# A partial clone lacks objects, and git refuses to clone a repository of another user.
+can_clone() { ! git config --get-regexp '^remote\..*\.promisor$' && git ls-remote . HEAD; } >/dev/null 2>&1
+
+# reuse_flag prints the flag with which go test reuses only the results of this commit in the clone, because Go does not
+# know what a test's subprocesses read. The flag -skip is part of the cache key, and its pattern matches no test.
+reuse_flag() { if in_clone; then echo "-skip=^$(git rev-parse HEAD)\$"; else echo -count=1; fi; }
+
 # lock_clone [FLAG]... locks the clone until the script ends. The flags are those of flock.
 lock_clone() {
 	mkdir -p "$clone"
@@ -20,16 +27,12 @@ lock_clone() {
 	flock "$@" 9
 }
 
-# continue_in_clone [ARGUMENT]... makes the locked clone equal to HEAD, and starts the script again there.
+# continue_in_clone COMMIT [ARGUMENT]... makes the locked clone equal to the commit, and starts the script again there.
 # Only the files that have not changed are kept. The repository is new, so nothing else remains of an earlier run.
 continue_in_clone() {
-	local commit
+	local commit=$1
 	[ ! . -ef "$clone" ] || fail "$clone is replaced by each run; start this one in your own clone"
-	commit=$(git rev-parse HEAD)
 	unset $(git rev-parse --local-env-vars) # in a hook, they name the original repository
-
-	# Go does not know what a test's subprocesses read, so a result may be reused only for the same commit.
-	[ "$(cat "$clone/.git/HEAD" 2>/dev/null)" = "$commit" ] || go clean -testcache
 
 	rm -rf "$clone/.git"
 	git clone -q --bare . "$clone/.git"
@@ -41,5 +44,5 @@ continue_in_clone() {
 	git clean -qffdx
 
 	echo "ci: checking $commit in $clone"
-	CI_CLONE_PID=$$ exec bash ".ci/${0##*/}" "$@"
+	CI_CLONE_PID=$$ exec bash ".ci/${0##*/}" "${@:2}"
 }

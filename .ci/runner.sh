@@ -10,6 +10,9 @@ background_steps=()
 # If a script sets this to a file that lasts, a step that has passed is not repeated.
 journal=
 
+# The script that runs single steps, if this one does not.
+step_runner=
+
 lanes=() # the process groups of start_lane that may still run
 
 # part N SIZE divides the lines of its input into parts of at most SIZE, and prints the one that N selects.
@@ -61,8 +64,14 @@ run_step() {
 	printf '%-16s %-7s %4d s %5d s of CPU\n' "$1" $result $((SECONDS - began)) "$spent" | tee -a "$journal" | sed 's/^/--- /'
 }
 
-# start_lane NICENESS STEP... starts to run the steps in turn, in a process group that can be stopped as a whole.
-# The group also ends if this script is killed. A step that is stopped leaves no result.
+# run_in_turn STEP... runs the steps. One that is stopped leaves no result.
+run_in_turn() {
+	local step
+	for step; do run_step "$step"; done
+}
+
+# start_lane NICENESS COMMAND... starts a command in a process group that can be stopped as a whole.
+# The group also ends if this script is killed.
 start_lane() {
 	set -m
 	(
@@ -73,7 +82,7 @@ start_lane() {
 			kill -- -$lane
 		} >/dev/null 2>&1 9>&- &
 		[ "$1" = 0 ] || renice -n "$1" -p $BASHPID >/dev/null
-		for step in "${@:2}"; do run_step "$step"; done
+		"${@:2}"
 	) </dev/null &
 	lanes+=($!)
 	set +m
@@ -127,14 +136,14 @@ run_steps() {
 
 	go version
 	if [ ${#foreground[@]} = 0 ] || [ ${#background[@]} = 0 ]; then
-		start_lane 0 "${foreground[@]}" "${background[@]}"
+		start_lane 0 run_in_turn "${foreground[@]}" "${background[@]}"
 		await_lanes
 	else
 		set -- downloads "$@"
-		passed downloads || start_lane 0 downloads
+		start_lane 0 run_step downloads
 		await_lanes
-		start_lane 19 "${background[@]}" >"$runner_dir/output" 2>&1
-		start_lane 0 "${foreground[@]}"
+		start_lane 19 run_in_turn "${background[@]}" >"$runner_dir/output" 2>&1
+		start_lane 0 run_in_turn "${foreground[@]}"
 		await_lanes
 		show_background
 	fi
@@ -142,6 +151,6 @@ run_steps() {
 	echo "=== summary"
 	cat "$journal"
 	for step; do passed "$step" || failed+=("$step"); done
-	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s; to repeat: .ci/${0##*/} ${failed[*]}"
+	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s; to repeat: ${step_runner:-.ci/${0##*/}} ${failed[*]}"
 	echo "ci: all green in $SECONDS s"
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/test/kit/proc"
 )
 
 func TestTheLastingCloneHasExactlyTheCommit(t *testing.T) {
@@ -48,9 +50,37 @@ func TestLocalChangesAndASecondRunAreCheckedInPlace(t *testing.T) {
 	require.Contains(t, r.fails("echo broken >.git/index && bash .ci/run where"), "cannot tell")
 }
 
+func TestAPartialCloneIsCheckedInPlace(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `step_old() { git show HEAD~:old.txt; }`)
+	r.write("old.txt", "of an old release")
+	r.commit()
+	r.sh("git rm -q old.txt && git config uploadpack.allowFilter true")
+	r.commit()
+
+	r.sh(`git clone -q --filter=blob:none "file://$PWD" "$TOP/partial"`)
+	require.Contains(t, r.sh(`bash "$TOP/partial/.ci/run" old`), "of an old release")
+	require.Contains(t, r.fails(`bash "$TOP/partial/.ci/release-check"`), "without --filter")
+}
+
+func TestAReleaseCheckKeepsItsCommitWhileItWaits(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, "")
+	commit := r.sh("git rev-parse HEAD | tr -d '\\n'")
+	other := proc.Start(t, r.command(`mkdir ~/.cache && exec 9>~/.cache/clatter-ci.lock && flock 9 && echo locked && exec sleep 600`))
+	require.NoError(t, other.Await("locked"))
+	check := proc.Start(t, r.command("exec bash .ci/release-check"))
+	require.NoError(t, check.Await("waiting for another run"))
+
+	r.commit()
+	other.Kill()
+	require.NoError(t, check.Wait())
+	require.Equal(t, 1, check.Stdout.Count("checking "+commit))
+}
+
 func TestAResultIsReusedOnlyForTheSameCommit(t *testing.T) {
 	t.Parallel()
-	r := newRepository(t, `step_probe() { GOCACHE=$TOP/.cache/go-build go test -vet=off -gcflags='all=-N -l -dwarf=false' .; }`)
+	r := newRepository(t, `step_probe() { GOCACHE=$TOP/.cache/go-build go test "$(reuse_flag)" -vet=off -gcflags='all=-N -l -dwarf=false' .; }`)
 	r.write("go.mod", "module probe\n")
 	r.write("probe_test.go", `package probe
 		import ("os/exec"; "testing")

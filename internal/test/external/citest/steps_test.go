@@ -74,6 +74,19 @@ func TestTheTurnsMoveOnlyForANewCommitAfterAGreenRun(t *testing.T) {
 	require.NotSubset(t, failed, r.ran())
 }
 
+func TestAFailureWithLocalChangesReturnsAfterTheyAreCommitted(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, `step_gofmt() { [ ! -e bug ]; }`)
+	r.sh("bash .ci/run")
+	r.ran()
+	r.fails("touch bug && bash .ci/run")
+	failed := r.ran()
+
+	r.commit()
+	r.fails("bash .ci/run")
+	require.ElementsMatch(t, failed, r.ran())
+}
+
 func TestAKilledRunStopsItsSteps(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, `step_gofmt() { flock "$TOP/running" sh -c 'echo started && sleep 600'; }`)
