@@ -221,7 +221,7 @@ step_32bit() {
 	go test -vet=off -count=1 -timeout 2h -run '^TestAReleased' ./node ./internal/machine
 }
 
-# The main module and Byzantine mode compile for the other supported systems, and their commands link there.
+# The library and both commands compile for arm64, macOS and Windows.
 step_cross() {
 	local platform
 	for platform in linux/arm64 darwin/arm64 windows/amd64; do

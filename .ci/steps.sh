@@ -1,6 +1,6 @@
 # Sourced first by the scripts that run steps: sets up the shell, and defines what steps have in common.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd -P "$(dirname "${BASH_SOURCE[0]}")/.." # go -C also resolves links
 # Debug information takes a tenth of the compiler's time, and stack traces do not need it.
 export GOFLAGS='-mod=readonly -tags=whitebox -gcflags=all=-dwarf=false' GOWORK=off CLATTER_TESTS=all
 . .ci/modules.sh
