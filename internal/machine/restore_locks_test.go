@@ -183,3 +183,21 @@ func TestAViewForABackupHasNoHistory(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, c.backupFor(Destination{}), backup)
 }
+
+// Its pieces could otherwise not be freed while they are decoded, and a replica would hold three states.
+func TestAViewForABackupLeavesOutARestoreUnderWay(t *testing.T) {
+	c := newBulkAt(t, version.Newest, time.Second)
+	c.do(c.other, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, 3*pieceBytes)}}})
+	want := c.backupFor(Destination{})
+
+	for piece := range Pieces(want) {
+		var state []byte
+		collect := func(piece []byte) error { state = append(state, piece...); return nil }
+		require.NoError(t, c.m.FreezeForBackup().Encode(&sync.Mutex{}, func(int64) error { return nil }, collect))
+		require.Less(t, len(state), len(want)+pieceBytes/2)
+		_, err := Backup(state)
+		require.NoError(t, err)
+
+		require.Equal(t, command.OK, c.try(c.other, command.OpRestore, piece).Code, "the replica keeps the pieces")
+	}
+}
