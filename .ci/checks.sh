@@ -239,6 +239,9 @@ step_soak() {
 	go -C internal/test/external test ./soak -vet=off -count=1 -v -run '^TestSoak$' -soak.duration 3m -timeout 30m
 }
 
-# Processes with the memory sizes of the examples survive a full state, and drain a fan-out and a pipeline that have filled it.
-# Others leave the crash loops of a large state and of heavy tasks, or take four loads under RLIMIT_DATA. It prints their peaks.
-step_memory() { go test -tags procedures -vet=off -count=1 -timeout 60m -v ./internal/test/memory; }
+# Processes with the memory sizes of the examples survive a full state and its restore, and drain a fan-out that has filled it.
+# A voter takes four loads under RLIMIT_DATA. .ci/long has further sizes, and the crash loops.
+step_memory() {
+	local tests='^TestVoters|^TestAFanOut|^TestAFullStateKills/tasks-100B|^TestAFullStateKills/keys-4kB|^TestAFullStateIsRestored/4000|^TestTheExamples'
+	go test -tags procedures -vet=off -count=1 -timeout 60m -v -run "$tests" ./internal/test/memory
+}
