@@ -4,7 +4,8 @@
 //	.ci/upgrade-check -short            without patch releases and the slow tests
 //	.ci/upgrade-check -short -older N   also with the data of only the last release and one older one, as in .ci/run
 //
-// Each node is a process of the program in the agent directory, on loopback and real files.
+// Each node is a process of the program in the agent directory, on loopback and real files. The releases
+// are compiled with two small changes, which suspendTimedSnapshots and keepLeadersRoutes explain.
 //
 // # Checks
 //
