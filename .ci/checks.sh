@@ -231,7 +231,8 @@ step_cross() {
 }
 
 # The upgrade and the rollback, also with crashes and in Byzantine mode, and the data of every release.
-step_upgrade() { .ci/upgrade-check; }
+# .ci/long has the deploys that skip a release.
+step_upgrade() { .ci/upgrade-check -skip 'Skip(s|ped)'; }
 
 # Five processes under random faults, in network namespaces of their own.
 step_soak() {
