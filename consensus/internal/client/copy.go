@@ -124,7 +124,7 @@ func (c *Client) fetch(ctx context.Context, from string, stale bool, state *spoo
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
-	hello := protocol.AppendHello(nil, c.host.Hash(), nil)
+	hello := protocol.AppendHello(nil, c.host.Hash())
 	if stale {
 		hello = append(hello, protocol.CopyStale)
 	}

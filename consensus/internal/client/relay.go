@@ -113,7 +113,7 @@ func (c *Client) reaches(ctx context.Context, to target) bool {
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
 	probe := RemoteLink{client: c, Name: to.name, Relayed: to.relay, stream: st}
-	return probe.greet(nil)
+	return probe.greet()
 }
 
 // pause makes l send no more calls, while answers to the earlier ones can still arrive. If the leader

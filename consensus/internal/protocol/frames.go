@@ -11,13 +11,13 @@ import (
 // Frames of a command stream (node to leader) and of a watch stream (node to any
 // voter). Integers are unsigned varints; a body has its length in front.
 //
-//	hello    version, genesis hash, sessions...  first frame of a command stream
-//	welcome  term, ticket                        the sessions' events go here from now on
+//	hello    version, genesis hash               first frame of a command stream; the rest is ignored
+//	welcome  term, ticket                        this voter leads
 //	moved    term, name of the leader            this voter does not lead; "" if nobody does; it ends
 //	commands (id, body)...                       body is an encoded command.Cmd
 //	queries  (id, body)...                       body is an encoded command.Query
 //	answers  (id, verdict, body)...              body is an encoded command.Result
-//	routes   sessions...                         their events go to this stream too
+//	routes   sessions...                         their events go to this stream from now on
 //	events   body...                             encoded command.Event
 //	relay    as hello                            instead of it: a voter that does not lead passes it on
 //	relayed  name, certificate, hello            instead of it, from that voter: whose stream it is
@@ -168,11 +168,9 @@ func (p *Parser) Err() error {
 	return nil
 }
 
-// AppendHello appends the protocol version, the genesis hash and the sessions of a node.
-func AppendHello(b []byte, hash [HashSize]byte, sessions []command.SessionID) []byte {
-	b = append(b, Version)
-	b = append(b, hash[:]...)
-	return AppendSessions(b, sessions)
+// AppendHello appends the protocol version and the genesis hash.
+func AppendHello(b []byte, hash [HashSize]byte) []byte {
+	return append(append(b, Version), hash[:]...)
 }
 
 // AppendCaller appends the name and the DER certificate, which may be empty, of a relayed node.

@@ -19,8 +19,11 @@ var frames = []func(p *Parser) (again []byte, err error){
 		if !p.Hello(ourHash) {
 			return nil, ErrMalformed
 		}
+		return AppendHello(nil, ourHash), p.Err()
+	},
+	func(p *Parser) ([]byte, error) { // routes
 		all := p.Sessions()
-		return AppendHello(nil, ourHash, all), p.Err()
+		return AppendSessions(nil, all), p.Err()
 	},
 	func(p *Parser) ([]byte, error) { // follow
 		id, w := p.Watch()
@@ -84,7 +87,8 @@ var frames = []func(p *Parser) (again []byte, err error){
 // frame costs memory in proportion to its length.
 func FuzzFrames(f *testing.F) {
 	for _, seed := range [][]byte{
-		AppendHello(nil, ourHash, []command.SessionID{1, 1 << 60}),
+		AppendHello(nil, ourHash),
+		AppendSessions(nil, []command.SessionID{1, 1 << 60}),
 		AppendWatch(nil, 1, WatchRequest{Subject{command.TopicKeys, "a"}, false, 3}),
 		AppendWatch(nil, 1<<40, WatchRequest{Subject{command.TopicKeys, ""}, true, 0}),
 		AppendUpdates(nil, 2, []command.Update{{Event: command.Event{Kind: command.EventPut, Name: "a", Rev: 7}, Rev: 7}, {Synced: true, Rev: 8}}),

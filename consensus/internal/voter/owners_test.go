@@ -1,6 +1,7 @@
 package voter_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,48 +15,67 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// During an election a node tries several ways to the leader, and a greeting that it has given up can arrive last.
-func TestEventsReturnToALinkWhenALaterStreamEnds(t *testing.T) {
-	t.Parallel()
-	for _, owner := range []string{"the leader", "a follower"} {
-		t.Run(owner, func(t *testing.T) {
+// requireEventsAfter disturbs the route of a session, on the leader and on a follower, and then assigns it a task.
+func requireEventsAfter(t *testing.T, disturb func(ctx context.Context, t *testing.T, c *enginetest.Cluster, owner, other *enginetest.Node)) {
+	for i, name := range []string{"the leader", "a follower"} {
+		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := enginetest.New(t, 3)
 				defer c.Stop()
 				ctx, cancel := enginetest.Within(time.Minute)
 				defer cancel()
-				leader, other := c.Leader(), c.Follower()
-				n := leader
-				if owner == "a follower" {
-					n = other
-				}
-				require.NoError(t, n.Put(ctx, "opens", "a session"))
+				nodes := append([]*enginetest.Node{c.Leader()}, c.Others(c.Leader())...)
+				owner := nodes[i]
+				require.NoError(t, owner.Put(ctx, "opens", "a session"))
 				events := make(chan command.EventKind, 8)
-				defer n.Engine.Client().Route(n.Session, func(e command.Event) { events <- e.Kind })()
-				received := func() (kinds []command.EventKind) {
-					for time.Sleep(time.Second); len(events) > 0; {
-						kinds = append(kinds, <-events)
-					}
-					return kinds
-				}
-				received()
+				defer owner.Engine.Client().Route(owner.Session, func(e command.Event) { events <- e.Kind })()
+				time.Sleep(time.Second)
 
-				late, err := other.Config.Transport.Open(ctx, leader.Config.Name, transport.ClassCommand)
-				require.NoError(t, err)
-				hello := protocol.AppendHello(nil, leader.Replica().Hash(), []command.SessionID{n.Session})
-				require.NoError(t, late.WriteFrames(wire.AppendFrame(nil, protocol.FrameHello, hello)))
-				typ, _, err := late.ReadFrame()
-				require.NoError(t, err)
-				require.Equal(t, protocol.FrameWelcome, typ)
-				late.Cancel()
-				require.Equal(t, []command.EventKind{command.EventResync}, received(), "the other stream may have taken events")
+				disturb(ctx, t, c, owner, nodes[2])
+				time.Sleep(time.Second)
 
-				_, err = n.Do(ctx, command.OpWant, &command.Want{Queue: "q", N: 1})
+				_, err := owner.Do(ctx, command.OpWant, &command.Want{Queue: "q", N: 1})
 				require.NoError(t, err)
-				_, err = n.Do(ctx, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{}}})
+				_, err = owner.Do(ctx, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{}}})
 				require.NoError(t, err)
-				require.Equal(t, []command.EventKind{command.EventAssigned}, received())
+				time.Sleep(time.Second)
+				require.Len(t, events, 1)
+				require.Equal(t, command.EventAssigned, <-events)
 			})
 		})
 	}
+}
+
+// During an election a node tries several ways to the leader, and a hello that it has given up can arrive last.
+// Up to 0.9.0, a hello lists the node's sessions.
+func TestALateHelloTakesNoEventsAway(t *testing.T) {
+	t.Parallel()
+	requireEventsAfter(t, func(ctx context.Context, t *testing.T, c *enginetest.Cluster, owner, other *enginetest.Node) {
+		late, err := other.Config.Transport.Open(ctx, c.Leader().Config.Name, transport.ClassCommand)
+		require.NoError(t, err)
+		defer late.Cancel()
+
+		hello := protocol.AppendSessions(protocol.AppendHello(nil, owner.Replica().Hash()), []command.SessionID{owner.Session})
+		require.NoError(t, late.WriteFrames(wire.AppendFrame(nil, protocol.FrameHello, hello)))
+		typ, _, err := late.ReadFrame()
+		require.NoError(t, err)
+		require.Equal(t, protocol.FrameWelcome, typ)
+	})
+}
+
+func TestARenewalBringsEventsBackFromAnotherLink(t *testing.T) {
+	t.Parallel()
+	requireEventsAfter(t, func(ctx context.Context, t *testing.T, _ *enginetest.Cluster, owner, other *enginetest.Node) {
+		renew := func(n *enginetest.Node) {
+			body := command.Encode(&command.KeepAlive{Sessions: []command.SessionID{owner.Session}})
+			_, err := n.Engine.Client().Do(ctx, command.Cmd{Op: command.OpKeepAlive, Body: body}, nil)
+			require.NoError(t, err)
+		}
+		stop := other.Engine.Client().Route(owner.Session, func(command.Event) {})
+		stop()
+		time.Sleep(time.Second)
+
+		renew(owner)
+		renew(other) // it has no route any more, so its late renewal takes nothing
+	})
 }

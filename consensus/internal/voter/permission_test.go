@@ -62,7 +62,7 @@ func TestARestrictedNodeCannotSpeakRaftOrRelay(t *testing.T) {
 	withRestrictedNode(t, func(ctx context.Context, c *enginetest.Cluster) {
 		leader, restricted, seatless, follower := c.Leader(), c.Nodes[3], c.Nodes[4], c.Follower()
 		hash := leader.Founder().Genesis().Hash()
-		hello := protocol.AppendHello(nil, hash, nil)
+		hello := protocol.AppendHello(nil, hash)
 		unknownID := binary.AppendUvarint(slices.Clone(hello), 12345)
 		relayed := append(protocol.AppendCaller(nil, "n0", nil), hello...)
 		for what, try := range map[string]struct {

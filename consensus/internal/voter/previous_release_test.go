@@ -37,6 +37,6 @@ func TestANodeSendsWhatOnlyThePreviousReleaseReads(t *testing.T) {
 		for _, err := range outsider.Engine.Client().Watch(ctx, command.TopicKeys, "k", 0) {
 			require.Error(t, err)
 		}
-		require.Equal(t, append(protocol.AppendHello(nil, voter.Replica().Hash(), nil), protocol.FeatureProgress), <-hellos)
+		require.Equal(t, append(protocol.AppendHello(nil, voter.Replica().Hash()), protocol.FeatureProgress), <-hellos)
 	})
 }

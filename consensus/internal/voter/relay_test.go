@@ -190,7 +190,7 @@ func TestCallersThatDoNotReadCostTheirRelayNoLeader(t *testing.T) {
 			s, err := x.Config.Transport.Open(ctx, relay.Config.Name, transport.ClassCommand)
 			require.NoError(t, err)
 			defer s.Cancel()
-			require.NoError(t, s.WriteFrames(wire.AppendFrame(nil, protocol.FrameRelay, protocol.AppendHello(nil, lead.Replica().Hash(), nil))))
+			require.NoError(t, s.WriteFrames(wire.AppendFrame(nil, protocol.FrameRelay, protocol.AppendHello(nil, lead.Replica().Hash()))))
 			require.NoError(t, s.WriteFrames(asked))
 		}
 		for range 50 {

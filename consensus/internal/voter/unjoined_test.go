@@ -13,7 +13,7 @@ import (
 // The zero hash means that a node has no cluster. Two such nodes are not in the same one.
 func TestTheZeroHashMatchesNoCluster(t *testing.T) {
 	var none [protocol.HashSize]byte
-	p := protocol.Parser{Rest: protocol.AppendHello(nil, none, nil)}
+	p := protocol.Parser{Rest: protocol.AppendHello(nil, none)}
 	require.False(t, p.Hello(none))
 
 	srv := NewServer(&config.Config{}, 0, protocol.NewLeaderHint(), &config.Versions{}, unjoined{})

@@ -1,6 +1,6 @@
 // Package upgradetest checks the checkout against each release, whose source it takes from the git history:
 //
-//	.ci/upgrade-check                   everything; .ci/release-check leaves the skipped releases to .ci/long
+//	.ci/upgrade-check                   everything; .ci/release-check leaves the deploys that skip a release to .ci/long
 //	.ci/upgrade-check -short            without patch releases and the slow tests
 //	.ci/upgrade-check -short -older N   also with the data of only the last release and one older one, as in .ci/run
 //
