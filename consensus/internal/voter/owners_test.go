@@ -8,11 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // requireEventsAfter disturbs the route of a session, on the leader and on a follower, and then assigns it a task.
@@ -77,5 +79,32 @@ func TestARenewalBringsEventsBackFromAnotherLink(t *testing.T) {
 
 		renew(owner)
 		renew(other) // it has no route any more, so its late renewal takes nothing
+	})
+}
+
+// What a session reads after a resync can come from its own replica, and so does not wait for the frame that names it.
+func TestTheLeaderKnowsARouteBeforeItsResync(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
+		defer c.Stop()
+		ctx, cancel := enginetest.Within(time.Minute)
+		defer cancel()
+		owner := c.Nodes[3]
+		_, err := owner.Do(ctx, command.OpWant, &command.Want{Queue: "q", N: 1})
+		require.NoError(t, err)
+		events := make(chan command.EventKind, 8)
+		defer owner.Engine.Client().Route(owner.Session, func(e command.Event) { events <- e.Kind })()
+		for _, voter := range c.Nodes[:3] {
+			c.Net.Set(owner.Addr, voter.Addr, memnet.Rule{Delay: 20 * time.Millisecond})
+		}
+
+		c.Leader().Kill()
+		require.Equal(t, command.EventResync, <-events)
+		_, err = c.Leader().Do(ctx, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{}}})
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.Len(t, events, 1)
+		require.Equal(t, command.EventAssigned, <-events)
 	})
 }

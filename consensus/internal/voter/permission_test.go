@@ -132,7 +132,7 @@ func TestEveryFrameHasAVerdict(t *testing.T) {
 		own   = "concerns only what was permitted on the same stream"
 	)
 	verdicts := map[string]string{
-		"FrameHello": "callerGuard, guard.routes", "FrameRelay": "relayHello, or as FrameHello", "FrameRelayed": "callerGuard",
+		"FrameHello": "callerGuard", "FrameRelay": "relayHello, or as FrameHello", "FrameRelayed": "callerGuard",
 		"FrameCommands": "guard.command", "FrameQueries": "guard.query", "FrameRoutes": "guard.routes", "FrameFollow": "guard.watch",
 		"FrameExpress": "its ticket is random, and only the node whose events it redirects was told it",
 		"FrameOffer":   "guard.bulk", "FrameCopy": "guard.bulk", "frameRaftHello": "the gate of the class", "frameRaft": "the gate of the class",
