@@ -100,7 +100,7 @@ func BenchmarkFloor(b *testing.B) {
 	for range 2 {
 		callers.Go(func() {
 			for next.Add(1) <= int64(b.N) {
-				raw, err := encode("payload", &load{}, check.MaxPayload, wire.Newest)
+				raw, err := encode("payload", &load{}, check.MaxPayload)
 				if err != nil {
 					b.Error(err)
 				}

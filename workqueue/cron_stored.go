@@ -19,9 +19,9 @@ import (
 //
 // While the queue, the task's [FairKey] or the cluster is full, the schedule's ticks count as missed, and the leader
 // tries again at least every 30 s. PutCron itself returns [ErrFull] at the limits "schedules" and "memory_bytes".
-// It needs a durable queue and cluster version 9.
+// It needs a durable queue.
 func (q *Queue[T]) PutCron(ctx context.Context, name string, s Schedule, payload T, c CatchUp, opts ...TaskOption) error {
-	return q.core.putCron(ctx, name, s, c, opts, func() (spec, error) { return q.spec(ctx, payload, nil, opts) })
+	return q.core.putCron(ctx, name, s, c, opts, func() (spec, error) { return q.spec(payload, nil, opts) })
 }
 
 //go:noinline // or its closure is compiled again for each payload type

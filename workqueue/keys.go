@@ -132,9 +132,6 @@ func (q *queue) onKey(verb, key string, call func(*durable.Queue) error) error {
 // This node then starts none of the key's tasks that it has claimed ahead. Other nodes still run those that they have;
 // [Config].ConcurrencyPerKey bounds their number. Of several calls the longest counts. It does nothing if d is not
 // positive, if the task has no key or was cancelled, or in a volatile queue.
-//
-// Until the upgrade to cluster version 9 is finalized, no key is paused. A task with an [OrderKey] that would die after
-// a call with math.MaxInt64 then runs again a minute later instead, so that the later tasks of that key do not overtake it.
 func (t *Task[T]) PauseKey(d time.Duration) { t.state.PauseKey(d) }
 
 func (t *taskState) PauseKey(d time.Duration) {

@@ -46,7 +46,6 @@ func (s localState) AllowRestore(ctx context.Context) error {
 	}
 	for {
 		answer, err := s.e.spreadAllowance(ctx)
-		remote, _ := errors.AsType[*transport.RemoteError](err)
 		switch {
 		case answer == restoreNeedless:
 			return fmt.Errorf("%w: the cluster already has a state, so it does not wait for a restore", consensus.ErrInvalid)
@@ -54,9 +53,6 @@ func (s localState) AllowRestore(ctx context.Context) error {
 			return nil
 		case access.Remote(err) != nil:
 			return access.Remote(err)
-		case remote != nil && remote.Code == transport.NotFound:
-			return fmt.Errorf("%w: a node runs the previous release: start all nodes with this one, "+
-				"or with that one and without Backups.RestoreManually", consensus.ErrInvalid)
 		case !wait.Sleep(ctx, time.Second):
 			return errors.Join(fmt.Errorf("%w, so the restore has not begun", consensus.ErrNoQuorum), err)
 		}

@@ -26,7 +26,6 @@ func (h host) Changed() <-chan struct{}            { return h.e.changed() }
 func (h host) Wake()                               { h.e.wake() }
 func (h host) Fail(err error)                      { h.e.fail(err) }
 func (h host) StorageWaits(what string, err error) { h.e.storageWaits(what, err) }
-func (h host) KnownVersion() int                   { return h.e.versions.Cluster() }
 func (h host) LearnVersion(v int)                  { h.e.learnVersion(v) }
 func (h host) Background(fn func()) bool           { return h.e.background(fn) }
 

@@ -76,7 +76,7 @@ func (e *Engine) group() forming.Group {
 
 // standing describes this node and its group.
 func (e *Engine) standing() forming.Standing {
-	s := forming.Standing{Name: e.cfg.Name, Group: e.group(), MayVote: !e.cfg.NonVoter, Lease: e.cfg.ReviveAfter, CanPause: true}
+	s := forming.Standing{Name: e.cfg.Name, Group: e.group(), MayVote: !e.cfg.NonVoter, Lease: e.cfg.ReviveAfter}
 	if s.Group.Cluster == 0 {
 		return s
 	}

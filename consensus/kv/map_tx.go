@@ -39,7 +39,7 @@ func (t MapTx[T]) Put(key string, v T, opts ...PutOption) error {
 	if err := t.check(); err != nil {
 		return t.fail(fmt.Errorf("put %s: %w", display.Quote(key), err))
 	}
-	b, err := t.m.encodeFor(t.tx.ctx, &v)
+	b, err := t.m.encode(&v)
 	if err != nil {
 		return t.fail(fmt.Errorf("put %s as %T: %w", display.Quote(key), v, err))
 	}

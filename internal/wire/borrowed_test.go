@@ -52,7 +52,7 @@ func TestAnyKindOfFieldBesideAnEmbeddedEncoderIsRefused(t *testing.T) {
 		ownEncoder{},
 	} {
 		require.ErrorContains(t, Travels(reflect.TypeOf(v)), "embeds alone", "%T", v)
-		_, err := MarshalValue([]any{v}, math.MaxInt, Newest)
+		_, err := MarshalValue([]any{v}, math.MaxInt)
 		require.ErrorContains(t, err, "embeds alone", "%T in an interface", v)
 	}
 }

@@ -41,6 +41,6 @@ func TestAnErrorKeepsItsExportedFieldsUnderPartial(t *testing.T) {
 
 // Two errors with one text would become one key.
 func TestAnErrorAsAKeyIsRefused(t *testing.T) {
-	_, err := MarshalValue(map[any]int{errors.New("a"): 1, errors.New("a"): 2}, math.MaxInt, Newest)
+	_, err := MarshalValue(map[any]int{errors.New("a"): 1, errors.New("a"): 2}, math.MaxInt)
 	require.ErrorContains(t, err, "would be lost")
 }

@@ -47,7 +47,7 @@ func agreesOn[T any](t *testing.T, b []byte) (accepted bool) {
 func roundTripsFlat[T any](t *testing.T, v T) {
 	want, err := Marshal(&v)
 	require.NoError(t, err)
-	got, ok := FlatOf(reflect.TypeFor[T]()).Marshal(reflect.ValueOf(v), Newest)
+	got, ok := FlatOf(reflect.TypeFor[T]()).Marshal(reflect.ValueOf(v))
 	if !ok {
 		require.Greater(t, len(want), math.MaxUint16)
 		return

@@ -48,7 +48,7 @@ func ConvertJSON(doc []byte) ([]byte, Conversion, error) {
 
 // ConvertPrinted converts and marks a document that an operator has given in the form of [Print]. A payload always
 // gets the trailer of its zones, which tells it from the converted form of earlier releases.
-func ConvertPrinted(doc []byte, isPayload bool, cluster Version) ([]byte, error) {
+func ConvertPrinted(doc []byte, isPayload bool) ([]byte, error) {
 	c, err := convert(doc)
 	if err != nil {
 		return nil, err
@@ -61,10 +61,7 @@ func ConvertPrinted(doc []byte, isPayload bool, cluster Version) ([]byte, error)
 	if note == "" {
 		return b, nil
 	}
-	if _, trailer := cluster.allows(); trailer {
-		b = appendNote(b, note)
-	}
-	return b, nil
+	return appendNote(b, note), nil
 }
 
 // The converted form of a document is the result of [ConvertJSON], marked by a 32-bit length on its outermost map or

@@ -107,7 +107,7 @@ func TestAPrintedValueFromAnOperatorHasOnlyGosMeaning(t *testing.T) {
 		{`{"UsrID":7}`, mail{}, `no field "UsrID"`},
 	} {
 		for isPayload, decode := range map[bool]func([]byte, any) error{true: UnmarshalPayload, false: UnmarshalValue} {
-			b, err := ConvertPrinted([]byte(c.doc), isPayload, Newest)
+			b, err := ConvertPrinted([]byte(c.doc), isPayload)
 			require.NoError(t, err)
 			requireReading(t, b, decode, c.want, c.refusal)
 		}

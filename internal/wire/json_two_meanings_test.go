@@ -30,7 +30,7 @@ func TestTheAdviceForTwoMeaningsReadsEveryStoredValue(t *testing.T) {
 
 	ofCaller := KeepJSON([]byte(`{"Note":"a","Amount":12}`), 1<<20)
 	require.ErrorContains(t, UnmarshalPayload(ofCaller, new(before)), "a msgpack tag that is its name and a _")
-	ofOldProgram, err := MarshalValue(&before{"a", 1200}, 1<<20, Newest)
+	ofOldProgram, err := MarshalValue(&before{"a", 1200}, 1<<20)
 	require.NoError(t, err)
 	for _, stored := range [][]byte{ofCaller, ofOldProgram} {
 		var got after
@@ -38,7 +38,7 @@ func TestTheAdviceForTwoMeaningsReadsEveryStoredValue(t *testing.T) {
 		require.Equal(t, after{"a", 1200}, got)
 	}
 
-	ofNewProgram, err := MarshalValue(&after{"a", 1200}, 1<<20, Newest)
+	ofNewProgram, err := MarshalValue(&after{"a", 1200}, 1<<20)
 	require.NoError(t, err)
 	var got before
 	require.NoError(t, UnmarshalPayload(ofNewProgram, &got))

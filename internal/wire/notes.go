@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
-
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Notes add to a program's value what msgpack cannot express. A note is a string with a length of 32 bits, which
@@ -36,21 +34,6 @@ func appendNote(b []byte, text string) []byte {
 // hasNoteForm reports whether an encoded key, which rest follows, is a note or the key of an absent field.
 func hasNoteForm(key, rest []byte) bool {
 	return key[0] == msgpcode.Str32 && rest[0] == msgpcode.Nil && (len(key) <= noteHead+math.MaxUint16 || startsWith(key[noteHead:], zonesNote))
-}
-
-// A Version returns the version of the cluster that a value is written for, or 0 if that is unknown. It is called only
-// for a value that needs notes.
-//
-// A cluster below [version.ValueNotes] gets none, because its older nodes would show them to other languages. An
-// unknown one gets no trailer, which those nodes could not decode.
-type Version func() int
-
-// Newest is the [Version] of a value that is not stored.
-func Newest() int { return version.Newest }
-
-func (v Version) allows() (notes, trailer bool) {
-	known := v()
-	return known == 0 || known >= version.ValueNotes, known >= version.ValueNotes
 }
 
 // parsed is a value that has passed [Check].
@@ -110,7 +93,7 @@ func (a *annotation) add(offset int, notes []string) {
 }
 
 // annotate returns a copy of p, the encoding of v, with its notes.
-func annotate(p parsed, v reflect.Value, t *valueType, cluster Version) ([]byte, error) {
+func annotate(p parsed, v reflect.Value, t *valueType, withTrailer bool) ([]byte, error) {
 	var a annotation
 	if t.noted {
 		a.addNames(p.body, t.layout)
@@ -119,12 +102,8 @@ func annotate(p parsed, v reflect.Value, t *valueType, cluster Version) ([]byte,
 		a.addFromValue(p, v, t)
 	}
 
-	if !a.isEmpty() {
-		if notes, trailer := cluster.allows(); !notes {
-			a = annotation{}
-		} else if !trailer {
-			a.trailer = ""
-		}
+	if !withTrailer {
+		a.trailer = ""
 	}
 	if a.isEmpty() {
 		return bytes.Clone(p.body), nil

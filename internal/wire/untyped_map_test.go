@@ -32,7 +32,7 @@ func TestAMapInAnInterfaceKeepsKeysOfEveryType(t *testing.T) {
 
 func TestInterfaceKeysAreRefusedOnlyIfTheyCannotBeRead(t *testing.T) {
 	check := func(v any) error {
-		_, err := MarshalValue(v, math.MaxInt, Newest)
+		_, err := MarshalValue(v, math.MaxInt)
 		return err
 	}
 	require.NoError(t, check(&map[any]int{1: 1, "a": 2}))

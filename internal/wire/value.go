@@ -41,7 +41,13 @@ func valueTypeOf(t reflect.Type) *valueType {
 
 // MarshalValue is [MarshalLimit] with the notes of notes.go. It refuses what could not be decoded. The type of v must
 // have passed [Travels].
-func MarshalValue(v any, limit int, cluster Version) ([]byte, error) {
+func MarshalValue(v any, limit int) ([]byte, error) { return marshalValue(v, limit, true) }
+
+// MarshalWithoutTrailer is [MarshalValue] for a Byzantine cluster. Its clients may be of any release, and older ones
+// cannot decode a trailer.
+func MarshalWithoutTrailer(v any, limit int) ([]byte, error) { return marshalValue(v, limit, false) }
+
+func marshalValue(v any, limit int, withTrailer bool) ([]byte, error) {
 	if held, isInterface := v.(*any); isInterface && held != nil && *held != nil {
 		v = errorAsText(*held)
 		if err := whole(reflect.TypeOf(v)); err != nil {
@@ -67,7 +73,7 @@ func MarshalValue(v any, limit int, cluster Version) ([]byte, error) {
 	if err == nil && p.trailer != "" { // v holds bytes that were encoded before
 		b = slices.Clone(w.out.b)
 	} else if err == nil {
-		b, err = annotate(p, reflect.ValueOf(v), t, cluster)
+		b, err = annotate(p, reflect.ValueOf(v), t, withTrailer)
 	}
 	if err == nil && len(b) > limit {
 		err = &SizeError{Size: len(b), Exact: true}
@@ -80,15 +86,12 @@ func MarshalValue(v any, limit int, cluster Version) ([]byte, error) {
 
 // MarshalPayload is [MarshalValue] for a payload or a result. It adds a trailer to what api.JSON has written, so that a
 // worker without that wrapper reads it in the same way.
-func MarshalPayload(v any, limit int, cluster Version) ([]byte, error) {
-	b, err := MarshalValue(v, limit, cluster)
+func MarshalPayload(v any, limit int) ([]byte, error) {
+	b, err := MarshalValue(v, limit)
 	if err != nil || b[0] == msgpcode.Nil || !valueTypeOf(reflect.TypeOf(v)).wrapsJSON || len(b)+noteHead+len(exactNote) > limit {
 		return b, err
 	}
-	if _, trailer := cluster.allows(); trailer {
-		b = appendNote(b, exactNote)
-	}
-	return b, nil
+	return appendNote(b, exactNote), nil
 }
 
 // UnmarshalValue decodes what stays stored, such as the value of a key, into v.

@@ -82,12 +82,12 @@ func TestAnOlderClusterGetsNoNotesAndAnUnknownOneNoTrailer(t *testing.T) {
 
 func TestNotesCountAgainstTheLimits(t *testing.T) {
 	v := struct{ At time.Time }{inZone(60)}
-	_, err := MarshalValue(v, len(valueBytes(t, v))-1, Newest)
+	_, err := MarshalValue(v, len(valueBytes(t, v))-1)
 	require.ErrorIs(t, err, ErrTooLarge)
 	_, err = MarshalValue(struct {
 		At   time.Time
 		List []bool
-	}{inZone(60), make([]bool, MaxElements-4)}, math.MaxInt, Newest)
+	}{inZone(60), make([]bool, MaxElements-4)}, math.MaxInt)
 	require.ErrorIs(t, err, ErrTooLarge)
 }
 
@@ -138,7 +138,7 @@ func TestATypeThatWouldNotArriveWholeIsRefusedWithItsStep(t *testing.T) {
 		}{},
 	} {
 		require.ErrorContains(t, Travels(reflect.TypeOf(v)), want)
-		_, err := MarshalValue([]any{v}, math.MaxInt, Newest)
+		_, err := MarshalValue([]any{v}, math.MaxInt)
 		require.ErrorContains(t, err, want, "in an interface")
 	}
 
@@ -222,7 +222,7 @@ func TestARandomValueArrivesWholeAndIsPassedOnWholeOrRefused(t *testing.T) {
 		s := valuetest.New(seed)
 		typ := s.Type(s.IntN(4))
 		sent, want := s.Value(typ).Addr().Interface(), reflect.New(typ).Interface()
-		stored, err := MarshalValue(sent, math.MaxInt, Newest)
+		stored, err := MarshalValue(sent, math.MaxInt)
 		if err != nil || Travels(typ) != nil {
 			continue
 		}
@@ -240,7 +240,7 @@ func TestARandomValueArrivesWholeAndIsPassedOnWholeOrRefused(t *testing.T) {
 			passed++
 		}
 
-		printed, err := ConvertPrinted(Print(stored), true, Newest)
+		printed, err := ConvertPrinted(Print(stored), true)
 		require.NoError(t, err)
 		got := reflect.New(typ).Interface()
 		require.NoError(t, UnmarshalPayload(printed, got), "seed %d: %s", seed, Print(stored))
@@ -276,7 +276,7 @@ func FuzzAnyStoredValueIsSafeToReadAndRewrite(f *testing.F) {
 	}
 	sample := target{List: []inner{{inZone(60), []any{inZone(0)}}}, ByKey: map[string]*inner{"a": {}}}
 	for _, v := range []any{sample, inZone(60), map[string]any{"list": []any{map[string]any{"due": inZone(60), "x": 1}}}} {
-		b, err := MarshalValue(v, math.MaxInt, Newest)
+		b, err := MarshalValue(v, math.MaxInt)
 		require.NoError(f, err)
 		f.Add(b)
 	}
@@ -291,7 +291,7 @@ func FuzzAnyStoredValueIsSafeToReadAndRewrite(f *testing.F) {
 			return
 		}
 		v.List = append(v.List, inner{})
-		if next, err := MarshalValue(&v, math.MaxInt, Newest); err == nil {
+		if next, err := MarshalValue(&v, math.MaxInt); err == nil {
 			if kept, err := KeepUnknown(b, next, reflect.TypeOf(v), math.MaxInt); err == nil {
 				require.NoError(t, UnmarshalValue(kept, new(target)))
 			}
@@ -329,7 +329,7 @@ func BenchmarkAValueAgainstPlainMsgpack(b *testing.B) {
 				}
 				middle := time.Now()
 				for range 20 {
-					encoded, _ := MarshalValue(v, math.MaxInt, Newest)
+					encoded, _ := MarshalValue(v, math.MaxInt)
 					_ = UnmarshalValue(encoded, reflect.New(reflect.TypeOf(v).Elem()).Interface())
 				}
 				plain, value = plain+middle.Sub(began), value+time.Since(middle)
@@ -344,7 +344,7 @@ func TestAnInterfaceHasTheRulesOfWhatItHolds(t *testing.T) {
 		time.Time
 		Name string
 	}
-	_, err := MarshalValue(new(any([]any{stamped{}})), math.MaxInt, Newest)
+	_, err := MarshalValue(new(any([]any{stamped{}})), math.MaxInt)
 	require.ErrorContains(t, err, "what it embeds alone")
 
 	arrives(t, new(any(struct{ N big.Int }{*big.NewInt(7)})), struct{ N big.Int }{*big.NewInt(7)})

@@ -127,12 +127,9 @@ func (l *link) ended(k *call, answered bool) {
 		b.releases = slices.DeleteFunc(b.releases, func(r *call) bool { return r == k })
 	case answered:
 		b.Answered(k.gate(), k.parcel, flow.Answer{Result: &k.result, Wanted: true}, now)
-	case l.endsCancelled:
+	default:
 		g.Abandon(k.made.Sub(b.epoch), now)
 		b.abandoned[k.id], k.late = k, outcome.ExpectLate(k.err)
-	default: // no answer may come, and one would have taken at least until now
-		g.Abandon(k.made.Sub(b.epoch), now)
-		g.Done(k.parcel, false, now)
 	}
 	l.wake()
 }

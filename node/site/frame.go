@@ -43,7 +43,7 @@ const (
 const ownQueuesOnly = 1
 
 // endsCancelled is a flag of a frameWelcome: a command or read that is cancelled still gets one last frame,
-// which is its answer or failCancelled. A gateway of 0.8.0 may send none.
+// which is its answer or failCancelled. Every gateway sets it, because build level 9 reads it.
 const endsCancelled = 1
 
 const (

@@ -13,7 +13,6 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/internal/seam/primitive"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -117,13 +116,9 @@ type expiries struct {
 	since   uint64       // see expiryReport
 }
 
-// loadExpiries reads the lifetimes of the source and the copy, if both clusters can tell them. A mirror of
-// an older release would not renew a copy, and one can still take over until the local cluster is finalized.
+// loadExpiries reads the lifetimes of the source and the copy.
 func (m *mirror) loadExpiries(ctx context.Context) error {
 	m.expiries = nil
-	if min(m.remote.client.dir.host.ClusterVersion(), m.remote.version()) < version.ExpiryInWatches {
-		return nil
-	}
 	source, err := readExpiries(ctx, m.remote.keeper, m.from, 0)
 	if errors.Is(err, ErrNotExported) { // a site may export only parts of its service catalogue
 		return nil

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
@@ -33,7 +32,7 @@ const (
 
 // call makes one attempt of a step and returns the encoded state. The attempt has its own goroutine,
 // so that runtime.Goexit fails it as a panic does.
-func call[T any](ctx context.Context, step Step[T], c Call, state *T, cluster wire.Version) (encoded []byte, f *failure) {
+func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded []byte, f *failure) {
 	fn := step.Do
 	if c.Undo {
 		fn = step.Undo
@@ -55,7 +54,7 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T, cluster wi
 		err := fn(ctx, c, state)
 		if err != nil {
 			f = failureOf(ctx, err)
-		} else if encoded, err = encodeState(state, cluster); err != nil {
+		} else if encoded, err = encodeState(state); err != nil {
 			f = &failure{kind: unstorable, text: err.Error()}
 		}
 	}()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lag"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -36,7 +35,7 @@ func (c *Client) joins(k *call) bool {
 	case len(c.gathered) > 0:
 		return true
 	}
-	return c.writers.Load() >= joinFrom && c.host.KnownVersion() >= version.JoinedPuts
+	return c.writers.Load() >= joinFrom
 }
 
 // addGathered keeps k for the next sendGathered. c.mu is held.

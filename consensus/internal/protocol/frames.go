@@ -24,7 +24,7 @@ import (
 //	express  ticket                              this is the express lane of the stream with that ticket:
 //	                                             its releases overtake writes, and it gets the lock events
 //
-//	watch    version, genesis hash, features     first frame of a watch stream: one for each node
+//	watch    version, genesis hash               first frame of a watch stream: one for each node
 //	follow   id, topic, now, from, name          a watch begins
 //	more     id...                               its watcher has taken a batch: one more may be sent
 //	drop     id...                               it ends
@@ -32,7 +32,7 @@ import (
 //	                                             says that all up to its revision was sent
 //	gone     id, oldest revision, refusal        it has ended: history is compacted, or it was refused
 //	progress revision, newest id, id...          all watches up to the newest, except those listed, were
-//	                                             sent everything up to the revision; see FeatureProgress
+//	                                             sent everything up to the revision
 const (
 	FrameHello byte = 1 + iota
 	FrameWelcome
@@ -53,10 +53,6 @@ const (
 	FrameRelayed
 	FrameExpress
 )
-
-// FeatureProgress is the bit with which a node says that it reads FrameProgress. Only build level 8 still looks at
-// it.
-const FeatureProgress = 1
 
 const (
 	Version  = 1

@@ -3,11 +3,9 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -27,11 +25,7 @@ func (d *Doctor) readFairKeys(ctx context.Context, e *examination) error {
 	in := inspect.New(d.node)
 	e.fairKeys = map[string][]inspect.FairKey{}
 	for _, q := range queues[:min(len(queues), maxKeyedQueues)] {
-		list, err := in.FairKeys(ctx, q.Name)
-		if _, early := errors.AsType[*consensus.VersionError](err); early {
-			return nil
-		}
-		if err == nil { // the queue may have been deleted, or this node may not read it
+		if list, err := in.FairKeys(ctx, q.Name); err == nil { // the queue may have been deleted, or this node may not read it
 			e.fairKeys[q.Name] = list.Keys
 		}
 	}

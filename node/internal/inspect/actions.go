@@ -26,7 +26,7 @@ func (in *Inspector) withExisting(ctx context.Context, queue string, f func(*wor
 // Submit submits a payload given as JSON. Only with create may the queue be new.
 // With [workqueue.ErrDuplicate] the ID is that of the earlier task.
 func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
-	encoded, err := in.encodePayload(ctx, payload)
+	encoded, err := encodePayload(payload)
 	if err != nil {
 		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
 	}
@@ -35,7 +35,7 @@ func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, c
 
 // SubmitPrinted is [Inspector.Submit] for a payload in the form of [ToJSON].
 func (in *Inspector) SubmitPrinted(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
-	payload, err := in.encodePrinted(ctx, payload)
+	payload, err := encodePrinted(payload)
 	if err != nil {
 		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
 	}

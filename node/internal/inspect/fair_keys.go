@@ -9,7 +9,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -77,18 +76,10 @@ func fairKeyOf(m *command.FairKeyStats) FairKey {
 	return k
 }
 
-// queryKeys reads what exists only from [version.KeyLimits] on. Before that it returns a *consensus.VersionError.
-func (in *Inspector) queryKeys(ctx context.Context, q *command.Query, into command.Message) error {
-	if err := in.ledger.RequireVersion(ctx, version.KeyLimits); err != nil {
-		return err
-	}
-	return in.query(ctx, q, into)
-}
-
 // FairKeys returns the largest keys of a queue, at most [command.MaxListedKeys].
 func (in *Inspector) FairKeys(ctx context.Context, queue string) (FairKeys, error) {
 	var m command.FairKeyList
-	if err := in.queryKeys(ctx, &command.Query{Kind: command.QueryFairKeys, Name: queue}, &m); err != nil {
+	if err := in.query(ctx, &command.Query{Kind: command.QueryFairKeys, Name: queue}, &m); err != nil {
 		return FairKeys{}, fmt.Errorf("list the keys of %s: %w", display.Quote(queue), err)
 	}
 
@@ -109,7 +100,7 @@ func (in *Inspector) FairKey(ctx context.Context, queue, key string) (FairKey, e
 	}
 
 	var m command.FairKeyStats
-	if err := in.queryKeys(ctx, &command.Query{Kind: command.QueryFairKey, Name: queue, After: key}, &m); err != nil {
+	if err := in.query(ctx, &command.Query{Kind: command.QueryFairKey, Name: queue, After: key}, &m); err != nil {
 		return FairKey{}, fmt.Errorf("key %s of %s: %w", display.Quote(key), display.Quote(queue), err)
 	}
 	return fairKeyOf(&m), nil

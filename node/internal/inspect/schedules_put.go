@@ -22,9 +22,9 @@ type StoredSchedule struct {
 
 // PutSchedule stores a schedule, or replaces the one of its name.
 func (in *Inspector) PutSchedule(ctx context.Context, s *StoredSchedule) error {
-	encode, with := in.encodePayload, in.withExisting
+	encode, with := encodePayload, in.withExisting
 	if s.Printed {
-		encode = in.encodePrinted
+		encode = encodePrinted
 	}
 	if s.Create {
 		with = func(_ context.Context, queue string, f func(*workqueue.Queue[rawPayload]) error) error {
@@ -32,7 +32,7 @@ func (in *Inspector) PutSchedule(ctx context.Context, s *StoredSchedule) error {
 		}
 	}
 
-	payload, err := encode(ctx, s.Payload)
+	payload, err := encode(s.Payload)
 	if err != nil {
 		return fmt.Errorf("put schedule %s of %s: %w", display.Quote(s.Name), display.Quote(s.Queue), err)
 	}

@@ -29,9 +29,6 @@ func (d *Queue) PutCron(ctx context.Context, name string, s queuetype.Schedule, 
 			"or register it with Cron", display.Quote(put.Schedule))
 	}
 
-	if err := d.engine.RequireVersion(ctx, command.OpPutCron.Since()); err != nil {
-		return err
-	}
 	if err := d.settings(ctx); err != nil {
 		return err
 	}

@@ -9,17 +9,12 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
 // ControlKey pauses, resumes or overrides a fair key. what names the call in the log.
 func (d *Queue) ControlKey(ctx context.Context, what string, c *command.ControlKey) error {
-	if err := d.engine.RequireVersion(ctx, version.KeyLimits); err != nil {
-		return err
-	}
-
 	res, err := d.sendControlKey(ctx, c)
 	outcome.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
 	if err != nil {
@@ -38,10 +33,6 @@ func (d *Queue) sendControlKey(ctx context.Context, c *command.ControlKey) (comm
 
 // DeleteKey deletes a fair key part by part, and waits for its running handlers.
 func (d *Queue) DeleteKey(ctx context.Context, key string) error {
-	if err := d.engine.RequireVersion(ctx, version.KeyLimits); err != nil {
-		return err
-	}
-
 	deletion := &keyDeletion{queue: d, next: command.ControlKey{Queue: d.Name, Key: key, Action: command.KeyActionDelete}}
 	return deletion.run(ctx)
 }
@@ -104,10 +95,6 @@ func (k *keyDeletion) part(ctx context.Context) (answer command.KeyDeletion, err
 
 // KeyStats describes one fair key.
 func (d *Queue) KeyStats(ctx context.Context, key string) (queuetype.KeyStats, error) {
-	if err := d.engine.RequireVersion(ctx, version.KeyLimits); err != nil {
-		return queuetype.KeyStats{}, err
-	}
-
 	res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryFairKey, Name: d.Name, After: key})
 	if err == nil {
 		err = refused(res)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
@@ -22,46 +21,18 @@ type keyPause struct {
 }
 
 // PauseKey has the end of a running attempt pause its task's fair key for at least d. It does not block, and
-// ignores a job that is volatile or has no key. A cluster whose version has no pauses gets none; see [hand.Spares].
+// ignores a job that is volatile or has no key.
 func PauseKey(j *executor.Job, d time.Duration) {
 	h := handOf(j)
 	if h == nil || d <= 0 || j.Assigned.FairKey == "" {
 		return
 	}
 
-	q := h.durable
-	v := q.engine.Node.KnownVersion()
-	tooEarly := v != 0 && v < version.KeyLimits
-	if tooEarly && q.warnings.Allow("pause key", time.Minute) {
-		q.engine.Go(func() {
-			q.engine.Log.Warn("workqueue: Task.PauseKey pauses no key until the cluster's upgrade is finalized; "+
-				"meanwhile, a task with an order key that asks for a pause without end is retried instead of dying",
-				"queue", q.Name, "cluster_version", v, "needs", version.KeyLimits)
-		})
-	}
-
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch c := h.current(j); {
-	case c == nil:
-	case tooEarly:
-		c.unpaused = c.unpaused || d >= command.Indefinitely
-	default:
+	if c := h.current(j); c != nil {
 		c.pause = max(c.pause, d)
 	}
-}
-
-// Spares keeps a task alive whose pause without end the cluster cannot store yet. Its death would start the next task of
-// its order key, which is what a handler prevents with that pause. After a shorter pause, that task would start anyway.
-func (h *hand) Spares(j *executor.Job) bool {
-	if j.OrderKey == "" {
-		return false
-	}
-
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	c := h.current(j)
-	return c != nil && c.unpaused
 }
 
 // reportClosed reports the end of an attempt. If that pauses its key, the claims of the key that wait on this node

@@ -73,9 +73,6 @@ func (o *Victim) Local() bool { return false }
 // Stolen is true for every job of a victim.
 func (o *Victim) Stolen() bool { return true }
 
-// Spares is false: a volatile task has no key to pause.
-func (o *Victim) Spares(*executor.Job) bool { return false }
-
 // Lateness returns how much longer a round trip took than the fastest one, which stands for the network.
 func (o *Victim) Lateness(trip time.Duration) time.Duration {
 	o.mu.Lock()

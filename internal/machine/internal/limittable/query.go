@@ -33,9 +33,6 @@ func (t *Table) Limit(name string) command.Limit {
 // Pinned reports whether the limit of a name is from a Set.
 func (t *Table) Pinned(name string) bool { return t.Has(name) && t.byName[name].pinned }
 
-// SeemsSet reports whether a limiter exists whose limit may be from a Set, below version.FollowedLimits.
-func (t *Table) SeemsSet(name string) bool { return t.Has(name) && t.byName[name].seemsSet() }
-
 // Outdated counts the buckets that have missed a change of their limit. It is for tests.
 func (t *Table) Outdated() (n int) {
 	for _, l := range t.byName {
