@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/clatter-go/clatter/internal/test/kit/valuetest"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 func inZone(offset int) time.Time { return time.Unix(1e9, 5).In(time.FixedZone("", offset)) }
@@ -65,19 +64,19 @@ func translated(t *testing.T, v any) translation {
 	return translate(p, nil, forPrinting)
 }
 
-func TestAnOlderClusterGetsNoNotesAndAnUnknownOneNoTrailer(t *testing.T) {
+func TestMarshalWithoutTrailerKeepsTheNotesOfStructs(t *testing.T) {
 	type noted struct {
 		At time.Time `json:"due"`
 	}
-	for cluster, want := range map[int][2]bool{version.ValueNotes - 1: {}, 0: {true, false}, version.ValueNotes: {true, true}} {
-		for i, v := range []any{noted{inZone(60)}, inZone(60)} {
-			b, err := MarshalValue(v, math.MaxInt, func() int { return cluster })
-			require.NoError(t, err)
-			require.Equal(t, want[i], len(b) > len(Plain(b)), "%T at version %d", v, cluster)
-		}
-	}
-	_, err := MarshalValue(hookV1{}, math.MaxInt, nil)
-	require.NoError(t, err, "a plain struct asks for no version")
+	b, err := MarshalWithoutTrailer(noted{inZone(60)}, math.MaxInt)
+	require.NoError(t, err)
+	require.Equal(t, valueBytes(t, noted{inZone(60)}), b)
+	require.NotEqual(t, Plain(b), b)
+
+	b, err = MarshalWithoutTrailer(inZone(60), math.MaxInt)
+	require.NoError(t, err)
+	require.Equal(t, Plain(b), b)
+	require.NotEqual(t, valueBytes(t, inZone(60)), b)
 }
 
 func TestNotesCountAgainstTheLimits(t *testing.T) {

@@ -56,19 +56,16 @@ func TestAStreamThatEndsReportsNoCommandAsCancelled(t *testing.T) {
 	})
 }
 
-func TestAnAbandonedCallKeepsItsRoomOnlyIfTheGatewayWillEndIt(t *testing.T) {
-	for _, ends := range []bool{false, true} {
-		l := &link{ready: wait.NewSignal(), backlog: newBacklog(), endsCancelled: ends}
-		k := &call{frame: frame{kind: frameDo, id: 1}, op: command.OpTxn, size: flow.MinWindow, made: time.Now()}
-		l.enqueue(k)
-		require.Same(t, k, l.next())
+func TestAnAbandonedCallKeepsItsRoomUntilTheGatewayEndsIt(t *testing.T) {
+	l := &link{ready: wait.NewSignal(), backlog: newBacklog()}
+	k := &call{frame: frame{kind: frameDo, id: 1}, op: command.OpTxn, size: flow.MinWindow, made: time.Now()}
+	l.enqueue(k)
+	require.Same(t, k, l.next())
 
-		l.ended(k, false)
-		if ends {
-			require.Equal(t, 1, l.backlog.Gate(flow.Writes).Parcels())
-			require.NoError(t, new(client).receive(l, cancelled(1, false)))
-		}
-		require.Zero(t, l.backlog.Gate(flow.Writes).Parcels())
-		require.Empty(t, l.backlog.abandoned)
-	}
+	l.ended(k, false)
+	require.Equal(t, 1, l.backlog.Gate(flow.Writes).Parcels())
+
+	require.NoError(t, new(client).receive(l, cancelled(1, false)))
+	require.Zero(t, l.backlog.Gate(flow.Writes).Parcels())
+	require.Empty(t, l.backlog.abandoned)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 // ledger stands for the books of a session: it numbers commands, and records how each has ended.
@@ -41,13 +40,6 @@ func (s *ledgerSigner) Share() flow.SharedSigner { return &ledgerSigner{ledger: 
 func (s *ledgerSigner) Unanswered(mayRetry bool) {
 	s.ended[s.seq] = map[bool]string{true: "kept", false: "given up"}[mayRetry]
 }
-
-type versioned struct {
-	leaderless
-	known int
-}
-
-func (h versioned) KnownVersion() int { return h.known }
 
 // queueing is a link that writes its calls only when a test says so.
 type queueing struct {
@@ -79,10 +71,10 @@ type sent struct {
 	keys    string
 }
 
-func crowded(t *testing.T, known int, test func(t *testing.T, c *crowd)) {
+func crowded(t *testing.T, test func(t *testing.T, c *crowd)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		client, d := New(t.Context(), &config.Config{}, protocol.NewLeaderHint(), versioned{known: known})
+		client, d := New(t.Context(), &config.Config{}, protocol.NewLeaderHint(), leaderless{})
 		d.Open()
 		defer d.Close()
 
@@ -226,16 +218,6 @@ func (w *writer) requireRev(t *testing.T, want command.Rev) {
 	require.Equal(t, want, w.res.Rev)
 }
 
-func TestWritesShareACommandOnlyFromItsVersionOn(t *testing.T) {
-	for known, want := range map[int]string{version.JoinedPuts - 1: "a b", version.JoinedPuts: "[a b]"} {
-		crowded(t, known, func(_ *testing.T, c *crowd) {
-			c.put("a")
-			c.put("b")
-			c.expect(want)
-		})
-	}
-}
-
 func TestWhichWritesShareACommand(t *testing.T) {
 	with := func(change func(*command.Cmd)) command.Cmd {
 		cmd := putOf("x", 1)
@@ -257,7 +239,7 @@ func TestWhichWritesShareACommand(t *testing.T) {
 		"a release":        {release(1, 7), "[a b] release [c d]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			crowded(t, version.JoinedPuts, func(_ *testing.T, c *crowd) {
+			crowded(t, func(_ *testing.T, c *crowd) {
 				for _, cmd := range []command.Cmd{putOf("a", 1), putOf("b", 1), row.between, putOf("c", 1), putOf("d", 1)} {
 					c.do(cmd)
 				}
@@ -269,7 +251,7 @@ func TestWhichWritesShareACommand(t *testing.T) {
 
 func TestASharedCommandIsLimitedInPartsAndBytes(t *testing.T) {
 	for size, most := range map[int]int{1: command.MaxParts, 3000: sharedBytes/3000 + 1} {
-		crowded(t, version.JoinedPuts, func(_ *testing.T, c *crowd) {
+		crowded(t, func(_ *testing.T, c *crowd) {
 			for range most + 2 {
 				c.do(putOf("k", size))
 			}
@@ -279,7 +261,7 @@ func TestASharedCommandIsLimitedInPartsAndBytes(t *testing.T) {
 }
 
 func TestEachPartGetsItsOwnResult(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		a, denied, full, omitted := c.put("a"), c.put("denied"), c.put("full"), c.put("omitted")
 		batch := c.expect("[a denied full omitted]")[0]
 		text := outcome.DeniedText(&consensus.DeniedError{Node: "n", Action: "write", Kind: "key", Name: "denied"})
@@ -298,7 +280,7 @@ func TestEachPartGetsItsOwnResult(t *testing.T) {
 
 func TestThePartsOfARefusedCommandGoAlone(t *testing.T) {
 	for _, code := range []command.Code{command.WindowFull, command.Stale, command.NoSession, command.Invalid} {
-		crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+		crowded(t, func(t *testing.T, c *crowd) {
 			c.put("a")
 			c.put("b")
 			batch := c.expect("[a b]")[0]
@@ -315,7 +297,7 @@ func TestThePartsOfARefusedCommandGoAlone(t *testing.T) {
 }
 
 func TestAPartThatMayBeAppliedIsNotRepeatedUnderAnotherSequence(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		a := c.put("a")
 		c.put("b")
 		c.expect("[a b]")
@@ -328,7 +310,7 @@ func TestAPartThatMayBeAppliedIsNotRepeatedUnderAnotherSequence(t *testing.T) {
 }
 
 func TestAWriteThatIsGivenUpBeforeItIsWrittenIsLeftOut(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		gathered, queued, stays := c.put("gathered"), c.put("queued"), c.put("stays")
 		require.ErrorIs(t, gathered.giveUp(), consensus.ErrNoQuorum)
 		c.flush()
@@ -341,7 +323,7 @@ func TestAWriteThatIsGivenUpBeforeItIsWrittenIsLeftOut(t *testing.T) {
 }
 
 func TestACommandThatAllCallersHaveLeftIsSkippedAndSettled(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		a, b := c.put("a"), c.put("b")
 		c.flush()
 		require.ErrorIs(t, a.giveUp(), consensus.ErrNoQuorum)
@@ -355,7 +337,7 @@ func TestACommandThatAllCallersHaveLeftIsSkippedAndSettled(t *testing.T) {
 }
 
 func TestACallerThatLeavesCostsTheOthersNothingAndCanAskLater(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		leaves, stays := c.put("leaves"), c.put("stays")
 		batch := c.expect("[leaves stays]")[0]
 		require.ErrorIs(t, leaves.giveUp(), consensus.ErrUnknown)
@@ -377,7 +359,7 @@ func TestAnAbandonedPartIsSentAgainOnlyByItsRetry(t *testing.T) {
 	} {
 		for _, applied := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", applied ", applied), func(t *testing.T) {
-				crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+				crowded(t, func(t *testing.T, c *crowd) {
 					leaves, stays := c.put("leaves"), c.put("stays")
 					first := c.expect("[leaves stays]")[0]
 					require.ErrorIs(t, leaves.giveUp(), consensus.ErrUnknown)
@@ -404,7 +386,7 @@ func TestAnAbandonedPartIsSentAgainOnlyByItsRetry(t *testing.T) {
 }
 
 func TestTheRetryOfOnePartKeepsTheResultsOfTheOthers(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		a, b := c.put("a"), c.put("b")
 		first := c.expect("[a b]")[0]
 		require.ErrorIs(t, a.giveUp(), consensus.ErrUnknown)
@@ -425,7 +407,7 @@ func TestTheRetryOfOnePartKeepsTheResultsOfTheOthers(t *testing.T) {
 }
 
 func TestAPartThatWaitsInTheGateGetsTheResultOfAnotherCopy(t *testing.T) {
-	crowded(t, version.JoinedPuts, func(t *testing.T, c *crowd) {
+	crowded(t, func(t *testing.T, c *crowd) {
 		a, b := c.put("a"), c.put("b")
 		c.expect("[a b]")
 		c.relink()

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/test/kit/valuetest"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -80,18 +79,14 @@ func TestGoValuesAndTheirDigestsAreTheSameInBothDirections(t *testing.T) {
 		require.Equal(t, want, reading(wire.UnmarshalPayload, stored, v.Type()), about)
 		require.Equal(t, want, reading(wire.UnmarshalValue, stored, v.Type()), about)
 
-		for _, cluster := range []int{0, version.ValueNotes - 1, version.ValueNotes} {
-			b, err := wire.MarshalPayload(p, math.MaxInt, func() int { return cluster })
-			require.NoError(t, err, about)
-			require.Equal(t, old.Canonical(stored), wire.Canonical(b), about)
-			require.Equal(t, old.Canonical(old.WithoutZeroFields(stored, p)), wire.Canonical(wire.WithoutZeroFields(b, p)), about)
-			if cluster < version.ValueNotes {
-				require.Equal(t, want, reading(old.UnmarshalPayload, b, v.Type()), about)
-			}
-			if cluster == version.ValueNotes-1 {
-				require.Equal(t, old.Canonical(stored), old.Canonical(b), about)
-			}
-		}
+		b, err := wire.MarshalPayload(p, math.MaxInt)
+		require.NoError(t, err, about)
+		require.Equal(t, old.Canonical(stored), wire.Canonical(b), about)
+		require.Equal(t, old.Canonical(old.WithoutZeroFields(stored, p)), wire.Canonical(wire.WithoutZeroFields(b, p)), about)
+
+		b, err = wire.MarshalWithoutTrailer(p, math.MaxInt) // a Byzantine cluster may have clients of that release
+		require.NoError(t, err, about)
+		require.Equal(t, want, reading(old.UnmarshalPayload, b, v.Type()), about)
 	})
 }
 
