@@ -82,7 +82,7 @@ func (a *Activity) metrics(t *exposition) {
 		func(q QueueActivity) float64 { return float64(q.LostTogether) })
 	queues.add("counter", "clatter_task_checkpoints_refused_total", "Checkpoints that a limit has refused. The Raft leader counts them.",
 		func(q QueueActivity) float64 { return float64(q.CheckpointsRefused) })
-	queues.add("counter", "clatter_task_key_full_total", "Submits of this node that were refused because their fair key was at its MaxReadyPerKey.",
+	queues.add("counter", "clatter_task_key_full_total", "Submits of this node that were refused because their fair key was at its MaxReadyPerKey or its share.",
 		func(q QueueActivity) float64 { return float64(q.KeyFull) })
 	queues.add("counter", "clatter_task_children_repeated_total",
 		"Tasks that the queue's handlers submit again, because a refusal has restarted them without a new checkpoint.",

@@ -34,6 +34,7 @@ func labelledQueues(all []QueueReport) []QueueReport {
 		rest.Groups += q.Groups
 		rest.Throttled += q.Throttled
 		rest.Overridden, rest.PercentFull = rest.Overridden || q.Overridden, max(rest.PercentFull, q.PercentFull)
+		rest.PercentDead = max(rest.PercentDead, q.PercentDead)
 		rest.Paused, rest.Oldest = rest.Paused || q.Paused, max(rest.Oldest, q.Oldest)
 	}
 	return append(own, rest)

@@ -396,6 +396,9 @@ type RefusedCheckpoint struct {
 // ExpiredLimit is the DeadLimit.Limit of the fixed limits on expired tasks.
 const ExpiredLimit = "expired tasks"
 
+// DeadShareLimit is the DeadLimit.Limit of the share of memory for dead tasks, which refuses instead of dropping.
+const DeadShareLimit = "share of memory_bytes"
+
 // DeadLimit reports that the dead tasks of a queue are near a limit, or that it has dropped some.
 type DeadLimit struct {
 	Queue, Limit string

@@ -118,7 +118,7 @@ type FairKeyStats struct {
 	Unstarted, Running, Dead uint64
 	PausedUntil              int64 // Unix ns; 0 if it is not paused, and the maximum if indefinitely
 	Override                 KeyOverride
-	Full                     bool // its cap refuses new tasks
+	Full                     bool // its cap or one of its shares refuses new tasks
 }
 
 // Fields codes the statistics.
@@ -147,5 +147,8 @@ func (m *FairKeyList) Fields(k *codec.Coder) {
 	k.Uint64(&m.Total)
 }
 
-// KeyFullText begins the text of a refusal by the cap of a fair key.
-const KeyFullText = "tasks of fair key "
+// These begin the texts of refusals for the number and for the bytes of the tasks of one fair key.
+const (
+	KeyFullText  = "tasks of fair key "
+	KeyBytesText = "bytes of the tasks "
+)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 )
@@ -37,6 +38,11 @@ const (
 	BoundWorkers      BoundID = 22
 	BoundCrons        BoundID = 23
 	BoundBackup       BoundID = 24
+
+	// Shares of other limits, from version.DeadShares on. They have no field and no name.
+	BoundKeyDead    BoundID = 25 // the dead tasks of one fair key, or those of a queue that have no key
+	BoundQueueDead  BoundID = 26 // those of a queue with many failing keys
+	BoundKeyBacklog BoundID = 27 // the part of the default MaxReady that one fair key may take
 )
 
 // Name returns the public name of the bound, or "" if there is none that this build knows.
@@ -57,6 +63,15 @@ func (r Result) RefusedBy() BoundID {
 	return r.Bound
 }
 
+// ConcernsOneKey reports whether a submit was refused for what one fair key holds, so that the tasks of other keys may
+// still be accepted. The tasks without a key count as one key.
+func (r Result) ConcernsOneKey() bool {
+	if r.Code != Full {
+		return false
+	}
+	return r.Bound == BoundKeyDead || bytes.HasPrefix(r.Body, []byte(KeyFullText)) || bytes.HasPrefix(r.Body, []byte(KeyBytesText))
+}
+
 func (c Code) exhausted() bool { return c == Full || c == WindowFull }
 
 // Exhausted says what a Full or WindowFull answer has run out of, and which limit to raise if there
@@ -73,8 +88,8 @@ func (r Result) Exhausted() string {
 	return fmt.Sprintf("%s (limit %q; raise it with Admin.SetLimit)", what, name)
 }
 
-// withoutOwners replaces the advice that ends some refusals, which names the queue and the fair key with the most
-// dead tasks. Those may be another tenant's. The state machine cannot leave them out, because its answers are hashed.
+// withoutOwners replaces the advice that ends some refusals of cluster version 9, which names the queue and the fair
+// key with the most dead tasks. Those may be another tenant's.
 func withoutOwners(what string) string {
 	const advice = "; dead tasks count too"
 	limit, _, found := strings.Cut(what, advice+`, and queue "`)

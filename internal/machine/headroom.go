@@ -6,7 +6,7 @@ import "github.com/clatter-go/clatter/internal/command"
 // m.limit, so none of them needs to know of headroom.
 func (m *Machine) withHeadroom(a *apply, c *command.Cmd) command.Result {
 	c.Headroom = min(c.Headroom, command.OperatorHeadroom)
-	a.headroom = c.Headroom
+	a.Headroom = c.Headroom
 	setsBounds := c.Op == command.OpBounds || c.Op == command.OpDeriveMemory || c.Op == command.OpRestore || c.Op == command.OpVersion
 	if c.Headroom == command.NoHeadroom || setsBounds {
 		return m.once(a, c)

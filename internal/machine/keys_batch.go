@@ -31,7 +31,7 @@ func (m *Machine) executeTxns(a *apply, s *session, parts []command.Part) comman
 	answer.Results = answer.Results[:0]
 	a.ReserveEvents(len(parts))
 
-	batch := command.Cmd{Session: s.ID, Op: command.OpTxnBatch, Headroom: a.headroom}
+	batch := command.Cmd{Session: s.ID, Op: command.OpTxnBatch, Headroom: a.Headroom}
 	var c command.Cmd
 	execute := func() command.Result {
 		a.body = codec.Reader(c.Body, m.ClusterVersion)

@@ -112,7 +112,7 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 	if uint64(len(t.byID)) >= t.limit.Sessions {
 		return table.Full(command.BoundSessions, "sessions", t.limit.Sessions)
 	}
-	if r := a.m.admitSession(a.headroom); r.Code != command.OK {
+	if r := a.m.admitSession(a.Headroom); r.Code != command.OK {
 		return r
 	}
 	s := &session{origin: c.Origin, since: a.Wall}

@@ -52,7 +52,6 @@ func TestExpiredTasksAndThoseOfVersion8RefuseNothing(t *testing.T) {
 		r.do(command.OpQueue, &command.QueueSettings{Queue: "q", MaxReady: 1})
 		if v < version.KeptDeadTasks {
 			r.ran("q", command.TaskSpec{}, command.EndDead)
-			require.EqualValues(t, 1, r.stats("q").DeadCounted, "doctor warns before the upgrade")
 		}
 		r.submit("q", command.TaskSpec{Deadline: 1})
 		r.pass(time.Second)

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // interval is the least time between two lines for one queue and cause.
@@ -89,6 +91,8 @@ func (l *Log) Flush(log *slog.Logger) {
 		switch d := &one.first; {
 		case one.dropped > 0:
 			log.Warn("the oldest dead tasks were dropped at a limit", "queue", d.Queue, "limit", one.limit, "dropped", one.dropped, "advice", one.nextStep())
+		case one.limit == command.DeadShareLimit:
+			log.Warn("dead tasks are near their share of memory, at which new tasks are refused", "queue", d.Queue, "advice", one.nextStep())
 		case one.limit != "":
 			log.Warn("dead tasks are near a limit, beyond which the oldest are dropped", "queue", d.Queue, "limit", one.limit, "advice", one.nextStep())
 		default:

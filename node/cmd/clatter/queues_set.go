@@ -55,7 +55,7 @@ alone, and take precedence. Limits that you leave out stay as they are, also wit
 	flags.StringVar(&limits.Burst, "burst", "", "`number` of starts that --rate allows at once (default those of half a second)")
 	flags.StringVar(&limits.RatePerKey, "rate-per-key", "", "`starts/period` of one fair key, or unlimited")
 	flags.StringVar(&limits.BurstPerKey, "burst-per-key", "", "`number` of starts that --rate-per-key allows at once (default those of half a second)")
-	flags.StringVar(&limits.MaxReadyPerKey, "max-ready-per-key", "", "`number` of unstarted and dead tasks of one fair key, or unlimited")
+	flags.StringVar(&limits.MaxReadyPerKey, "max-ready-per-key", "", "`number` of unstarted tasks of one fair key, or unlimited")
 	addFairKeyFlag(cmd, &key, "change the limits of only this fair `key`")
 	return cmd
 }

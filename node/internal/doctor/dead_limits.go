@@ -15,6 +15,22 @@ func (e *examination) checkDeadLimit(l node.LimitUsage) {
 	}
 }
 
+// checkDeadShare warns before dead tasks make a queue refuse new ones.
+func (e *examination) checkDeadShare(q node.QueueReport) {
+	if q.PercentDead <= limitPercent {
+		return
+	}
+
+	level, effect := Warning, "At 100%, the submits of the fair keys that hold them are refused."
+	if q.PercentDead >= 100 {
+		level, effect = Error, "The submits of the fair keys that hold them are refused."
+	}
+	e.reportOn(q.Name, level, "dead_share",
+		Command("queues keys", q.Name)+" shows which keys have them; tasks without a key count as one. Fix what makes them fail, and run "+
+			Command("tasks redrive --all", q.Name)+" or "+Command("tasks purge --all", q.Name)+".",
+		"The dead tasks of queue %s are at %d%% of their share of memory. %s", display.Quote(q.Name), q.PercentDead, effect)
+}
+
 // checkDropped reports what only the nodes know: dropped tasks, and the limit of a volatile queue.
 func (e *examination) checkDropped(queue string, a attempts) {
 	if a.deadDropped > 0 {

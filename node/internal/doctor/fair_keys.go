@@ -57,10 +57,10 @@ func (e *examination) checkFairKeys(queue string) {
 		action := keyCommand("queues show", queue, k.Key) + " has its limits. Resume the key if it is paused, add workers, " +
 			"or raise a limit as 'clatter queues set --help' describes."
 		if k.Dead > 0 {
-			action += " Its dead tasks may count too: " + keyCommand("tasks list --state dead", queue, k.Key) + " lists them."
+			action += " Its dead tasks take memory too: " + keyCommand("tasks list --state dead", queue, k.Key) + " lists them."
 		}
 		e.reportOn(queue, Warning, "key_full", action+keyListAdvice(queue, full),
-			"Queue %s refuses submits for its fair key %s, which is at its MaxReadyPerKey.%s",
+			"Queue %s refuses submits for its fair key %s, which is at its MaxReadyPerKey or its share of a limit.%s",
 			display.Quote(queue), display.Quote(k.Key), otherKeys(full))
 	}
 }

@@ -58,6 +58,7 @@ func (e *examination) checkQueues() {
 		}
 		e.checkQueue(q, e.backlogs[q.Name], crashing)
 		e.checkQueueLimits(q)
+		e.checkDeadShare(q)
 		e.checkFairKeys(q.Name)
 	}
 }
@@ -66,9 +67,6 @@ func (e *examination) checkQueueLimits(q node.QueueReport) {
 	name := display.Quote(q.Name)
 	if q.PercentFull > limitPercent {
 		action := Command("tasks list", q.Name) + " lists its tasks; delayed tasks count too. Add workers, or raise MaxReady in the program."
-		if q.Dead > q.Expired {
-			action += " To free its dead tasks, run " + Command("tasks redrive --all", q.Name) + " or " + Command("tasks purge --all", q.Name) + "."
-		}
 		e.reportOn(q.Name, Warning, "queue_full", action, "Queue %s is at %d%% of its MaxReady. Submits are refused at 100%%.", name, q.PercentFull)
 	}
 	if q.KeptFor > 0 {

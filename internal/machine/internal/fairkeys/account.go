@@ -51,6 +51,8 @@ type Keys struct {
 	bytes uint64
 	held  [Pools]holdings
 
+	unfinished, expired Size // of all accounts
+
 	throttles map[string]*throttle
 	saved     table.MapBarrier // of throttles
 	alarms    table.Heap[*throttle]
@@ -74,6 +76,8 @@ type Account struct {
 	members  taskstore.List // in the order of their submits
 	throttle *throttle      // nil unless it has a pause, an override or recent starts under a rate
 	held     [Pools]holding
+
+	unfinishedWeight, expiredWeight uint64 // see Usage
 
 	unstarted, ready, running, dead uint32
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 )
 
-// Describe returns the state of a task, and its pool and weight if it is finished.
+// Describe returns the state of a task, its pool if it is finished, and its weight.
 type Describe func(command.TaskID) (state command.TaskState, pool int, weight uint64)
 
 // Check verifies all that is derived for the keys of the queues.
@@ -61,19 +61,24 @@ func (all *Keys) check(describe Describe) error {
 
 func (c *Account) check(describe Describe) error {
 	var recount Account
-	var held [Pools]uint64
+	var held [Pools + 1]uint64 // the last is of the expired tasks
+	var unfinished uint64
 	for id := range c.Tasks() {
 		state, pool, weight := describe(id)
 		recount.count(state, 1)
-		if state >= command.StateDone && pool < Pools {
+		if state >= command.StateDone {
 			held[pool] += weight
+		} else if state != command.StateStopping {
+			unfinished += weight
 		}
 	}
 
-	weights := [Pools]uint64{c.held[Results].size[ByWeight], c.held[Letters].size[ByWeight]}
+	weights := [...]uint64{c.held[Results].size[ByWeight], c.held[Letters].size[ByWeight], c.expiredWeight}
 	switch s := c.throttle; {
 	case recount.counts() != c.counts() || held != weights:
 		return fmt.Errorf("has %d tasks and keeps %d bytes, which are counted as %d and %d", recount.counts(), held, c.counts(), weights)
+	case unfinished != c.unfinishedWeight:
+		return fmt.Errorf("has %d bytes of unfinished tasks, which are counted as %d", unfinished, c.unfinishedWeight)
 	case s == nil && c.members.First == 0:
 		return errors.New("has an empty account")
 	case s != nil && s.wakes != s.alarm():

@@ -17,15 +17,15 @@ type Moment struct {
 // wallAt converts a real time, or returns the present if that has passed. It saturates.
 func (now Moment) wallAt(at uint64) int64 { return table.AddWall(now.Wall, at-min(at, now.Real)) }
 
-// Stats describes a key. all may be nil.
-func (all *Keys) Stats(key string, countsDead bool, now Moment) command.FairKeyStats {
+// Stats describes a key. full reports whether its submits are refused. all may be nil.
+func (all *Keys) Stats(key string, full func(*Account) bool, now Moment) command.FairKeyStats {
 	c := all.Find(key)
 	if c == nil {
 		return command.FairKeyStats{Key: key}
 	}
 
 	stats := command.FairKeyStats{
-		Key: key, Unstarted: uint64(c.unstarted), Running: uint64(c.running), Dead: uint64(c.dead), Full: c.Full(countsDead),
+		Key: key, Unstarted: uint64(c.unstarted), Running: uint64(c.running), Dead: uint64(c.dead), Full: full(c),
 	}
 	if own := c.overrides(command.KeyOverridable); own != nil {
 		stats.Override = *own
@@ -48,7 +48,7 @@ func largestFirst(a, b *Account) int {
 }
 
 // List returns the largest keys. It visits every key, and no task. all may be nil.
-func (all *Keys) List(countsDead bool, now Moment) (list command.FairKeyList) {
+func (all *Keys) List(full func(*Account) bool, now Moment) (list command.FairKeyList) {
 	if all == nil {
 		return list
 	}
@@ -68,7 +68,7 @@ func (all *Keys) List(countsDead bool, now Moment) (list command.FairKeyList) {
 	}
 
 	for _, c := range largest {
-		list.Keys = append(list.Keys, all.Stats(c.Key, countsDead, now))
+		list.Keys = append(list.Keys, all.Stats(c.Key, full, now))
 	}
 	return list
 }

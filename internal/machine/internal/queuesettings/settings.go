@@ -8,8 +8,10 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 )
 
+// DefaultMaxReady is the MaxReady of a queue that sets none.
+const DefaultMaxReady = 1_000_000
+
 const (
-	defaultReady     = 1_000_000
 	defaultRetention = uint64(time.Hour)
 	defaultCrashes   = 3
 )
@@ -54,7 +56,7 @@ func Adopt(m, from *command.QueueSettings, some command.Setting) {
 // go on doing so.
 func WithDefaults(s command.QueueSettings) command.QueueSettings {
 	if s.MaxReady == 0 {
-		s.MaxReady = defaultReady
+		s.MaxReady = DefaultMaxReady
 	}
 	if s.Retention == 0 {
 		s.Retention = defaultRetention

@@ -16,10 +16,10 @@ const (
 	deadBytesLimit = "dead_bytes"
 )
 
-// From version 9 on, these two limits are not set unless an operator does. Dead letters then stay, and count
-// against the limits that have admitted them: against MaxReady without the first, and against the bytes of unfinished
-// tasks without the second. Expired tasks are routine in some queues, so they count against nothing, and the oldest
-// of them are dropped at fixed limits.
+// From version 9 on, these two limits are not set unless an operator does. Dead letters then stay, and have a share of
+// the memory (dead_share.go). At version 9 they count against the limits that have admitted them instead: against
+// MaxReady without the first, and against the bytes of unfinished tasks without the second. Expired tasks are routine
+// in some queues, so they have no such share, and the oldest of them are dropped at fixed limits.
 const (
 	notSet = 1 << 40
 
@@ -40,10 +40,13 @@ func (t *Table) LiftDeadLimits() {
 	}
 }
 
-// countsDead reports whether the dead letters count as unfinished tasks, given their own limit.
-func (t *Table) countsDead(limit uint64) bool {
+// keepsDead reports whether no dead letter is dropped, given their own limit.
+func (t *Table) keepsDead(limit uint64) bool {
 	return t.shared.ClusterVersion >= version.KeptDeadTasks && !isSet(limit)
 }
+
+// countsDead reports whether the dead letters count as unfinished tasks, given their own limit.
+func (t *Table) countsDead(limit uint64) bool { return t.keepsDead(limit) && !t.sharesDead() }
 
 // countedDeadTasks returns the dead letters that count against the queue's MaxReady.
 func (t *Table) countedDeadTasks(q *queue) uint64 {
@@ -51,14 +54,6 @@ func (t *Table) countedDeadTasks(q *queue) uint64 {
 		return 0
 	}
 	return q.shares[letterPool].tasks
-}
-
-// reportedDeadTasks is countedDeadTasks as it will be after the upgrade, so that a queue is reported before that fills it.
-func (t *Table) reportedDeadTasks(q *queue) uint64 {
-	if t.shared.ClusterVersion < version.KeptDeadTasks && t.limit.Dead == expiredTasks {
-		return q.shares[letterPool].tasks
-	}
-	return t.countedDeadTasks(q)
 }
 
 // countedDeadBytes returns what the dead letters take of Bounds.Pending in the queue, and of Bounds.Ledger.
@@ -71,14 +66,15 @@ func (t *Table) countedDeadBytes(q *queue) (ofQueue, ofAll uint64) {
 
 // hasTooManyDead reports whether a dead task of the queue must be dropped.
 func (t *Table) hasTooManyDead(q *queue) bool {
-	if t.countsDead(t.limit.Dead) {
+	if t.keepsDead(t.limit.Dead) {
 		return q.shares[expiredPool].tasks > expiredTasks
 	}
 	return q.deadLetters() > t.limit.Dead
 }
 
-// deadAdvice is appended to a refusal to which the queue's dead letters contribute. It names the fair key that has
-// the most. [command.Result.Exhausted] removes the names for callers, and relies on how the text begins.
+// deadAdvice is appended at version 9 to a refusal to which the queue's dead letters contribute. It names the fair
+// key that has the most.
+// [command.Result.Exhausted] removes the names for callers, and relies on how the text begins.
 func (q *queue) deadAdvice() string {
 	ofKey := ""
 	if h := q.largestHolder(letterPool, fairkeys.ByWeight); h.Key != "" {
@@ -89,10 +85,10 @@ func (q *queue) deadAdvice() string {
 }
 
 // DeadAdvice is appended to a refusal at a limit on the bytes of all queues. It names the queue with the most dead
-// letters, and is empty unless those of all queues take a hundredth of the limit.
+// letters, and is empty unless those of all queues take a hundredth of the limit at version 9.
 func (t *Table) DeadAdvice(limit uint64) string {
 	p := &t.pools[letterPool]
-	if t.shared.ClusterVersion < version.KeptDeadTasks || p.weight <= limit/100 {
+	if t.shared.ClusterVersion < version.KeptDeadTasks || t.sharesDead() || p.weight <= limit/100 {
 		return ""
 	}
 	return p.shares[0].queue.deadAdvice()
@@ -105,6 +101,9 @@ func (t *Table) warnOfDeadLimits(a *table.Step, q *queue) {
 	}
 	if t.pools[letterPool].weight+t.pools[expiredPool].weight > t.limit.AllDead-t.limit.AllDead/5 {
 		reportDeadLimit(a, q, deadBytesLimit, 0)
+	}
+	if t.deadPercent(q) > 80 {
+		reportDeadLimit(a, q, command.DeadShareLimit, 0)
 	}
 }
 
@@ -121,9 +120,9 @@ func (t *Table) evict(a *table.Step, x *task, limit string) {
 	t.forget(x)
 }
 
-// reportDeadLimit adds to one of the last two reports if it can, because there are two limits.
+// reportDeadLimit adds to one of the last three reports if it can, because there are three limits.
 func reportDeadLimit(a *table.Step, q *queue, limit string, dropped uint64) {
-	last := a.Out.DeadLimits[max(len(a.Out.DeadLimits)-2, 0):]
+	last := a.Out.DeadLimits[max(len(a.Out.DeadLimits)-3, 0):]
 	if i := slices.IndexFunc(last, func(l command.DeadLimit) bool { return l.Queue == q.settings.Queue && l.Limit == limit }); i >= 0 {
 		last[i].Dropped += dropped
 		return

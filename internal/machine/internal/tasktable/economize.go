@@ -54,14 +54,19 @@ func (t *Table) economize(a *table.Step, x *task, e *command.End) {
 	if e.How == command.EndDead {
 		kept += len(e.Result)
 	}
-	if kept == 0 || e.How == command.EndDone || e.How == command.EndDiscard || !t.memory.Short(kept) {
+	if kept == 0 || e.How == command.EndDone || e.How == command.EndDiscard {
+		return
+	}
+
+	short := t.memory.Short(kept)
+	if !short && !t.errorsCrowd(x) {
 		return
 	}
 
 	e.Err, e.Result, e.Progress.Note = table.Prefix(e.Err, shortError), nil, ""
 
 	allowed := t.seventh() && len(e.Checkpoint) <= shortCheckpoint && t.reports.cursorBytes <= t.reportAllowance()
-	if grows > 0 && !allowed {
+	if short && grows > 0 && !allowed {
 		e.Checkpoint = x.more.checkpoint
 		refuseCheckpoint(a, x, command.BoundMemory)
 	}
@@ -84,7 +89,7 @@ func (t *Table) omitsError(x *task, e *command.End) bool {
 	if dead {
 		failed = t.pools[letterPool].tasks
 	}
-	return failed*failureMemory > t.reportAllowance() && !t.memory.TakesError(dead)
+	return failed*failureMemory > t.reportAllowance() && (!t.memory.TakesError(dead) || t.errorsCrowd(x))
 }
 
 // recordFailure logs the error of a failed attempt with its task, or removes it from e and marks the task.

@@ -104,14 +104,17 @@ func (t *Table) firstUnkeyed(from taskstore.Ref) taskstore.Ref {
 
 // countHeld adds a finished task to what its key holds if n is 1, and removes it if n is -1.
 func (x *task) countHeld(n int64, bytes uint64) {
-	if c := x.account(); c != nil && x.pool() < fairkeys.Pools {
+	switch c := x.account(); {
+	case c == nil:
+	case x.pool() == expiredPool:
+		c.CountExpired(n, bytes+taskRoom)
+	default:
 		c.CountHeld(x.pool(), n, bytes+taskRoom)
 	}
 }
 
 func (q *queue) largestHolder(pool int, by fairkeys.Measure) fairkeys.Holder {
-	s := &q.shares[pool]
-	return q.keys().Largest(pool, by, fairkeys.Size{fairkeys.ByTasks: s.tasks, fairkeys.ByWeight: s.weight()})
+	return q.keys().Largest(pool, by, q.shares[pool].size())
 }
 
 // victim returns the task that a limit drops from a pool of the queue, or nil if that is empty.
@@ -160,6 +163,9 @@ func (t *Table) checkKeys() error {
 
 	return t.fairKeys.Check(all, func(id command.TaskID) (command.TaskState, int, uint64) {
 		x := t.peekID(id)
+		if x.place < command.StateDone {
+			return x.place, 0, x.burden() + taskRoom
+		}
 		return x.place, x.pool(), x.keptBytes() + taskRoom
 	})
 }
