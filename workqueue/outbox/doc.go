@@ -8,7 +8,7 @@
 //
 // A row is parked if its predecessor is forgotten, its group has ended, its saga ID or OnceKey was used
 // for something else, or it is damaged. It waits if an option needs a newer cluster version. Rows that wait for one
-// queue do not delay other queues. A row with a OnceKey takes a commit of its own. Rows keep their trace
+// queue or fair key do not hold up the others. A row with a OnceKey takes a commit of its own. Rows keep their trace
 // context, and their delays and deadlines depend on the clocks of both the submitter and the relay.
 //
 // Each table has two keys under "clatter.outbox/". Delete them only after the table is retired, because a

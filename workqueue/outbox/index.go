@@ -137,8 +137,15 @@ func (s span) after(id int64, limit int) (text string, args []any) {
 
 // upTo returns the rest of a query for the last row whose ID is at most id.
 func (s span) upTo(id int64) (text string, args []any) {
-	return s.from + " AND id <= ? ORDER BY " + strings.ReplaceAll(s.order, ",", " DESC,") + " DESC LIMIT 1", append(slices.Clip(s.args), id)
+	return s.from + " AND id <= ? ORDER BY " + s.reversed() + " LIMIT 1", append(slices.Clip(s.args), id)
 }
+
+// last returns the rest of a query for the last rows, in descending order.
+func (s span) last(limit int) (text string, args []any) {
+	return s.from + " ORDER BY " + s.reversed() + " LIMIT ?", append(slices.Clip(s.args), limit)
+}
+
+func (s span) reversed() string { return strings.ReplaceAll(s.order, ",", " DESC,") + " DESC" }
 
 // atHeader returns the rest of a query for the header row.
 func (t *table) atHeader() string {

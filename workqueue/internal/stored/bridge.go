@@ -18,3 +18,9 @@ type Engine struct {
 	// Submit adds a task to a transaction. Its OnceKey is left to the caller.
 	Submit func(context.Context, *kv.Tx, *Task) error
 }
+
+// KeyError marks a refusal that does not concern the tasks of other fair keys.
+type KeyError struct{ Err error }
+
+func (e KeyError) Error() string { return e.Err.Error() }
+func (e KeyError) Unwrap() error { return e.Err }

@@ -25,6 +25,8 @@ var Cases = map[string]func(*Rig){
 	"a clean-up repeats no task":       cleanUps,
 	"rows outlast a removed Keep":      keepRemoved,
 	"order holds beside full queues":   orderBesideFullQueues,
+	"a full key blocks no other":       fullKey,
+	"order holds across full keys":     orderAcrossKeys,
 }
 
 func onlyCommitted(r *Rig) {
