@@ -18,8 +18,9 @@ const (
 // was sent, because their calls were in progress when the queue was full. Later ones have to ask, but it
 // is enough to send a few more of them than the queue has recently accepted.
 type fullness struct {
-	until  time.Duration // see recent
-	window int           // tasks in flight beyond which submissions like the refused one wait
+	until    time.Duration // see recent
+	keyUntil time.Duration // see expectsRefusal
+	window   int           // tasks in flight beyond which submissions like the refused one wait
 
 	// The latest refusal that says something about other submissions. reply is nil if there was none.
 	reply    *reply
@@ -32,13 +33,21 @@ type fullness struct {
 // recent reports whether the queue is probably still full.
 func (u *fullness) recent(now time.Duration) bool { return now < u.until }
 
+// expectsRefusal reports whether the queue or one of its fair keys is probably still full. A shared command would
+// then be refused as a whole, which costs all its callers a second commit.
+func (u *fullness) expectsRefusal(now time.Duration) bool { return u.recent(now) || now < u.keyUntil }
+
 // note records the answer to a flight. Each accepted task widens the window and each refused one narrows
 // it, so that after a round trip it is twice what was accepted.
 func (u *fullness) note(f *flight, r *reply, part int, now time.Duration) {
 	if !u.recent(now) {
 		u.window = leastFullWindow
 	}
-	if r.err != nil || atKeyCap(r.results[part]) { // a full key says nothing about the others
+	if r.err != nil {
+		return
+	}
+	if sparesOtherKeys(r.results[part]) {
+		u.keyUntil = now + fullLasts
 		return
 	}
 	if r.results[part].Code != command.Full {

@@ -3,6 +3,7 @@ package durable
 import (
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -15,10 +16,17 @@ func (b *submitter) land(f *flight, r *reply, part int) {
 	b.full.note(f, r, part, now)
 	b.mu.Unlock()
 
-	if r.err == nil && atKeyCap(r.results[part]) {
-		b.queue.Metrics.RefuseAtKeyCap()
+	if r.err == nil {
+		b.countRefusal(r.results[part])
 	}
 	deliver(f.subs, r, part)
+}
+
+// countRefusal updates the metrics if an answer is a refusal by the cap of a fair key.
+func (b *submitter) countRefusal(res command.Result) {
+	if atKeyCap(res) {
+		b.queue.Metrics.RefuseAtKeyCap()
+	}
 }
 
 // landLate lands the flights of a command whose outcome is unknown. Their callers return at once, but the
@@ -57,8 +65,9 @@ func (b *submitter) freeLate(f *flight, answered bool) {
 // free takes a flight out of the limits on what is in flight. If it was answered, the outbox learns from its
 // time. b.mu is held.
 func (b *submitter) free(f *flight, answered bool, now time.Duration) {
-	b.aloft, b.aloftBytes = b.aloft-f.tasks, b.aloftBytes-f.size
+	b.aloftBytes -= f.size
 	for _, s := range f.subs {
+		b.aloft -= s.weight()
 		if answered {
 			b.outbox.Done(s.parcel, !s.left, now)
 		} else {

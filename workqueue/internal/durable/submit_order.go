@@ -13,17 +13,14 @@ func (b *submitter) awaitOrphans(ctx context.Context, s *submission) bool {
 		return true
 	}
 
-	b.outside, b.outsize = b.outside+1, b.outsize+s.size
-	b.mu.Unlock()
-	for _, o := range earlier {
-		select {
-		case <-o.done:
-		case <-ctx.Done():
+	b.waitOutside(s, func() {
+		for _, o := range earlier {
+			select {
+			case <-o.done:
+			case <-ctx.Done():
+			}
 		}
-	}
-
-	b.mu.Lock()
-	b.outside, b.outsize = b.outside-1, b.outsize-s.size
+	})
 	return ctx.Err() == nil
 }
 
