@@ -9,9 +9,9 @@ import (
 // room for all, the first of them are taken, up to Last of the answer. With New and no
 // ticks it registers the schedule; else it is NotFound unless that has been done, and no PutCron has followed.
 // The answer's
-// Body is a CronAnswer, also that of Conflict: a tick is not after the last one taken, or is
-// still to come by the leader's clock, the sender has not seen the latest registration, or the
-// schedule is paused.
+// Body is a CronAnswer, also that of Conflict: a tick is not after the last one taken, by its
+// instant or its local time, or is still to come by the leader's clock, the sender has not seen the
+// latest registration, or the schedule is paused.
 type Cron struct {
 	Queue    string
 	Name     string
@@ -48,6 +48,9 @@ func (c *Cron) Problem() string {
 	if len(c.Schedule) > MaxOrderKey || len(c.Ticks) > MaxTicks || len(c.Ticks) != len(c.Tasks) {
 		return "a schedule has a description of 256 bytes, and 1000 ticks with a task each, at most"
 	}
+	if len(c.Locals) > 0 && len(c.Locals) != len(c.Ticks) {
+		return "either all ticks have a local time, or none"
+	}
 	for i := range c.Ticks {
 		if i > 0 && c.Ticks[i] <= c.Ticks[i-1] || c.Ticks[i]>>63 != 0 { // the latter is before 1970 as a wall clock has it
 			return "the ticks are not in order"
@@ -59,7 +62,7 @@ func (c *Cron) Problem() string {
 // MaxTicks is how many ticks of a schedule one command may have.
 const MaxTicks = 1000
 
-// CronRequest has the fields of [Cron] that cluster versions 2 and 3 added.
+// CronRequest has the fields of [Cron] that cluster version 2 and later ones added.
 type CronRequest struct {
 	CronDefinition        // the sender's
 	Seen           uint64 // ticks, Resume and Rewind are a Conflict unless this is the schedule's Rev
@@ -77,6 +80,8 @@ type CronRequest struct {
 	// From version 3 on.
 	Next   int64 // the sender's next tick; 0 is none
 	Manual bool  // the one tick is CronStatus.Requested, and not a tick of the schedule
+
+	LocalTicks // from version 10 on
 }
 
 func (m *CronRequest) Fields(k *codec.Coder) {
@@ -90,6 +95,9 @@ func (m *CronRequest) Fields(k *codec.Coder) {
 	if k.Has(version.Third) {
 		k.Int64(&m.Next)
 		k.Bool(&m.Manual)
+	}
+	if k.Has(version.WallClockTicks) {
+		m.LocalTicks.Fields(k)
 	}
 }
 
@@ -132,6 +140,8 @@ type CronRecord struct {
 	Rewound int64 // the last tick before the schedule was moved back to the wall clock; 0 if it never was
 
 	CronStatus // from version 3 on
+
+	Progress LocalProgress // under the timing in force; from version 10 on
 }
 
 func (m *CronRecord) Fields(k *codec.Coder) {
@@ -145,6 +155,9 @@ func (m *CronRecord) Fields(k *codec.Coder) {
 	k.Int64(&m.Rewound)
 	if k.Has(version.Third) {
 		k.ThirdReleaseElement(&m.CronStatus)
+	}
+	if k.Has(version.WallClockTicks) {
+		m.Progress.Fields(k)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // CatchUp says which missed ticks become tasks. The values are those of workqueue.CatchUp.
@@ -91,6 +92,8 @@ type CronTicks struct {
 	// Each of these replaces Ticks and Next.
 	Rewind     bool // see CronRequest.Rewind
 	Unreadable bool // the leader cannot parse the description, so the schedule waits like one that is refused
+
+	LocalTicks // from version 10 on
 }
 
 // Fields codes the part.
@@ -103,6 +106,9 @@ func (m *CronTicks) Fields(k *codec.Coder) {
 	k.Int64(&m.Next)
 	k.Bool(&m.Rewind)
 	k.Bool(&m.Unreadable)
+	if k.Has(version.WallClockTicks) {
+		m.LocalTicks.Fields(k)
+	}
 }
 
 // TickRefusals has the first refusal of each queue in a [TickCrons].
@@ -144,6 +150,7 @@ type DueCron struct {
 	Stamp              uint64
 	Last, Since        int64
 	Rewound            int64
+	Progress           LocalProgress
 	CatchUp            CatchUp
 	Expire             uint64
 	PayloadBytes       int

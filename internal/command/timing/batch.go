@@ -29,15 +29,18 @@ func Batch(due []command.DueCron, now time.Time) (batch command.TickCrons) {
 	share := max(BatchTasks/max(len(due), 1), 1)
 	for i := 0; i < len(due) && tasks > 0 && bytes > 0; i++ {
 		c := &due[i]
-		plan := Plan{
-			Schedule: parse(c.Schedule), CatchUp: c.CatchUp, Expiry: time.Duration(c.Expire),
-			Previous: parse(c.Previous), Since: c.Since, Rewound: c.Rewound,
-		}
 		part := partFor(c)
-		if plan.Schedule == nil {
+		if schedule := parse(c.Schedule); schedule == nil {
 			part.Unreadable = true
 		} else {
-			part.Ticks, part.Next = plan.take(time.Unix(0, c.Last), now, min(share, 1+bytes/(1+c.PayloadBytes)))
+			last := time.Unix(0, c.Last)
+			aligned := Align(schedule, c.Progress, last, now)
+			plan := Plan{
+				Schedule: aligned, CatchUp: c.CatchUp, Expiry: time.Duration(c.Expire),
+				Previous: parse(c.Previous), Since: c.Since, Rewound: c.Rewound,
+			}
+			part.Ticks, part.Next = plan.take(last, now, min(share, 1+bytes/(1+c.PayloadBytes)))
+			part.LocalTicks = aligned.Locals(part.Ticks, part.Next)
 		}
 		tasks -= len(part.Ticks)
 		bytes -= len(part.Ticks) * c.PayloadBytes

@@ -2,8 +2,12 @@ package durable
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command/timing"
+	"github.com/clatter-go/clatter/internal/command/timing/crontab"
+	"github.com/clatter-go/clatter/workqueue/cron"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -23,6 +27,25 @@ func (e Interval) Next(after time.Time) time.Time {
 		past += int64(e)
 	}
 	return time.Unix(0, n-past+int64(e)).UTC()
+}
+
+// ticksOf returns the schedule from which ticks are computed. A line of package cron becomes a [crontab.Spec], which
+// also knows their local times. It keeps the caller's zone, which may not be from this machine's database.
+func ticksOf(s queuetype.Schedule) timing.Schedule {
+	switch s := s.(type) {
+	case *crontab.Spec:
+		return s
+	case *cron.Spec:
+		zone := sane{s}.Next(time.Now()).Location()
+		line, parse := strings.TrimSuffix(fmt.Sprint(s), " "+zone.String()), crontab.Parse
+		if len(strings.Fields(line)) == 6 {
+			parse = crontab.ParseWithSeconds
+		}
+		if spec, err := parse(line, zone); err == nil {
+			return spec
+		}
+	}
+	return sane{s}
 }
 
 const leastTick = 100 * time.Millisecond

@@ -42,6 +42,7 @@ func (t Runner) tickStored(a *table.Step, part *command.CronTicks, admit func(*c
 		r.Code = command.Invalid
 	case len(part.Ticks) == 0:
 		e.Next = part.Next
+		e.Expect(part.Following)
 	default:
 		r = t.submitStored(a, e, part, admit)
 	}
@@ -61,6 +62,7 @@ func (t Runner) submitStored(a *table.Step, e *crontable.Schedule, part *command
 	}
 
 	c := &command.Cron{Queue: part.Queue, Name: part.Name, Ticks: part.Ticks[:len(tasks)], Tasks: tasks, Next: part.Next, Expire: e.Template().Expire}
+	c.Locals, c.Following = part.Locals[:min(len(tasks), len(part.Locals))], part.From(part.Ticks, len(tasks))
 	if why := c.Problem(); why != "" {
 		return table.Invalid(why)
 	}

@@ -49,6 +49,7 @@ func (t Runner) Tick(a *table.Step, s *table.Session, c *command.Cron) command.R
 	}
 	if c.CronDefinition == e.CronDefinition {
 		e.Next = c.Next
+		e.Expect(c.Following)
 	}
 	return cronAnswer(a, e, command.OK, nil)
 }
@@ -61,11 +62,13 @@ func cronAnswer(a *table.Step, e *crontable.Schedule, code command.Code, ids []c
 
 // submitTicks submits the tasks of a schedule, or the first of them if there is no room for all.
 func (t Runner) submitTicks(a *table.Step, e *crontable.Schedule, c *command.Cron) command.Result {
-	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.Last || last > a.Wall {
+	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.Last || last > a.Wall || e.Repeats(&c.LocalTicks) {
 		return cronAnswer(a, e, command.Conflict, nil)
 	}
+	sent := c.Ticks
 	if expired := crontable.DropExpired(c, a.Wall); len(c.Ticks) == 0 {
 		e.Last, e.Next = expired, c.Next
+		e.Advance(sent, &c.LocalTicks)
 		return cronAnswer(a, e, command.OK, nil)
 	}
 	t.Queues.FreeExpiredKeys(a, c.Queue, c.Tasks)
@@ -80,6 +83,7 @@ func (t Runner) submitTicks(a *table.Step, e *crontable.Schedule, c *command.Cro
 		return r
 	}
 	e.Last = int64(c.Ticks[len(submit.Tasks)-1])
+	e.Advance(sent, &c.LocalTicks)
 	done := t.Queues.EnqueueRuns(a, e, c.Ticks, submit)
 	if a.ClusterVersion >= version.Third {
 		e.Next = c.Next

@@ -43,9 +43,10 @@ func (e *Schedule) sameTiming(schedule string, timing uint64) bool {
 }
 
 // retime ends the present timing at since. Only one previous timing is kept, so ticks from before
-// that one came into force are given up.
+// that one came into force are given up. The local progress ends too, because the zone may be another.
 func (e *Schedule) retime(schedule string, since int64) {
 	e.Last, e.Since, e.Previous = max(e.Last, e.Since), since, e.Text
+	e.Progress = command.LocalProgress{}
 	if e.Text == schedule { // the description does not tell the two apart
 		e.Previous = ""
 	}
@@ -62,7 +63,7 @@ func (e *Schedule) addRunner(s *table.Session) {
 // Rewind carries out CronRequest.Rewind.
 func (e *Schedule) Rewind(wall int64) {
 	if table.SubWall(max(e.Last, e.Since), wall) > command.CronRewindAfter {
-		e.Rewound = e.Last
+		e.Rewound, e.Progress = e.Last, command.LocalProgress{}
 		e.Last, e.Since = min(e.Last, wall), min(e.Since, wall)
 	}
 }
@@ -96,6 +97,6 @@ func (e *Schedule) restored(old *Schedule) *Schedule {
 		old.retime(e.Text, since)
 	}
 	e.Last, e.Since, e.Previous, e.Rewound = old.Last, old.Since, old.Previous, old.Rewound
-	e.Ticked, e.runs = old.Ticked, old.runs
+	e.Ticked, e.Progress, e.runs = old.Ticked, old.Progress, old.runs
 	return e
 }

@@ -169,7 +169,7 @@ func describe(schedules []*Schedule) (all []command.DueCron) {
 	for _, e := range schedules {
 		all = append(all, command.DueCron{
 			Queue: e.queue.name, Name: e.name, Schedule: e.Text, Previous: e.Previous,
-			Stamp: e.Stamp(), Last: e.Last, Since: e.Since, Rewound: e.Rewound,
+			Stamp: e.Stamp(), Last: e.Last, Since: e.Since, Rewound: e.Rewound, Progress: e.Progress,
 			CatchUp: e.stored.CatchUp, Expire: e.stored.Expire, PayloadBytes: len(e.stored.Task.Payload),
 		})
 	}

@@ -99,6 +99,9 @@ func (q *Queue) Register(a *table.Step, s *table.Session, c *command.Cron) *Sche
 		e.addRunner(s)
 		e.Next = c.Next
 	}
+	if e.Progress.Expected.Local == 0 { // the sender has not seen it, and may have passed it already
+		e.Expect(c.Following)
+	}
 	q.add(e)
 	return e
 }

@@ -40,6 +40,12 @@ func (b *builder) schedules() {
 	send(command.Cron{Name: busy, Ticks: []uint64{uint64(b.wall)}, Tasks: task})
 	b.stepWall(-ahead)
 	send(command.Cron{Name: busy, CronRequest: command.CronRequest{Rewind: true}})
+	if b.version >= version.WallClockTicks {
+		b.wait(time.Second)
+		send(command.Cron{
+			Name: busy, Ticks: []uint64{uint64(b.wall)}, Tasks: []command.TaskSpec{{}}, CronRequest: command.CronRequest{LocalTicks: b.localTicks()},
+		})
+	}
 	if b.version < version.Third {
 		return
 	}
@@ -74,6 +80,17 @@ func (b *builder) storedSchedules() {
 			Queue: queue, Name: c.Name, Stamp: c.Stamp, Last: c.Last,
 			Ticks: []uint64{uint64(b.wall)}, Next: b.wall + int64(long), Unreadable: c.Name == "backs off",
 		})
+		if b.version >= version.WallClockTicks {
+			ticks.Crons[len(ticks.Crons)-1].LocalTicks = b.localTicks()
+		}
 	}
 	b.do(nil, command.OpTickCrons, &ticks)
+}
+
+// localTicks describes a tick at the present time, in a zone that is an hour ahead of UTC.
+func (b *builder) localTicks() command.LocalTicks {
+	local := b.wall + int64(time.Hour)
+	return command.LocalTicks{
+		Locals: []uint64{uint64(local)}, Following: command.LocalTick{At: b.wall + int64(long), Local: local + int64(long)},
+	}
 }
