@@ -229,7 +229,7 @@ func (e *Engine) remains(ctx context.Context, d decision) (localstate.Continuati
 
 	if v := e.member(); v != nil && !v.Unseeded() {
 		at := v.Position()
-		own.Index, own.Incarnation, own.Base = at.Index, command.IncarnationOf(at.Rev), at.Base
+		own.Index, own.Numbers = at.Index, at.Numbers
 		own.State, own.Source, own.Current = v.CloneApplied, "the replica of this node", at.Current
 		own.Lineage.Origin, own.Lineage.Age = cmp.Or(lost.Lineage.Origin, lost.Group.Cluster), lost.Lineage.Age
 	}

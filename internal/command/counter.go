@@ -18,7 +18,7 @@ type SwapCounter struct {
 
 func (m *SwapCounter) Fields(k *codec.Coder) { k.String(&m.Name); k.Int64(&m.Old); k.Int64(&m.New) }
 
-// IDBlock reserves Size ids of a name; N is the first. Ids carry the incarnation on top.
+// IDBlock reserves Size ids of a name; N is the first.
 type IDBlock struct {
 	Name string
 	Size uint64

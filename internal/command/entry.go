@@ -13,19 +13,16 @@ import (
 )
 
 type (
-	// SessionID names a session for ever: incarnation (20 bits) | counter (43 bits). 0 is
-	// no session.
+	// SessionID names a session for ever. 0 is no session.
 	SessionID uint64
 
-	// Token is a fencing token: 0 | incarnation (20 bits) | counter (43 bits). Within one
-	// incarnation the tokens of one lock name are consecutive; see L2.
+	// Token is a fencing token. Between two restores, the tokens of one lock name are consecutive; see L2.
 	Token uint64
 
-	// Rev is a revision of the observable state: each change has its own. The incarnation is on
-	// top, as in Token.
+	// Rev is a revision of the observable state: each change has its own.
 	Rev uint64
 
-	// TaskID names a task for ever, laid out as a Token.
+	// TaskID names a task for ever.
 	TaskID uint64
 )
 
@@ -421,12 +418,16 @@ type Answer struct {
 	Result  Result
 }
 
-// CounterBits are the lower bits of a token, an id or a revision. 43 bits last 279 years at
-// 1000 a second; the 20 above them are the incarnation, and the highest is 0, so that a
+// FloatLimit is the number up to which a float64 holds every integer. From version.SmallNumbers on, tokens, IDs and
+// revisions stay below it, unless the cluster or a backup that it restores has exceeded it already.
+const FloatLimit = 1 << 53
+
+// CounterBits are the lower bits of a token, an id or a revision in a cluster without small numbers. 43 bits last
+// 279 years at 1000 a second; the 20 above them are the incarnation, and the highest is 0, so that a
 // database without unsigned integers can store and compare a token.
 const CounterBits = 43
 
-// IncarnationOf returns the incarnation in which a revision was given. Every restore begins a higher one.
+// IncarnationOf returns the upper bits of a revision. Only [Era] tells whether they are its incarnation.
 func IncarnationOf(r Rev) uint64 { return uint64(r) >> CounterBits }
 
 // OnceKey names a call for the whole cluster, beyond any session: of all commands with

@@ -16,7 +16,10 @@ func (m *Machine) Check() error {
 	if err := m.seats.check(); err != nil {
 		return err
 	}
-	if m.IDs>>command.CounterBits != 0 {
+	if m.Small() && (m.LastRev <= m.RevStart || m.IDs < m.Floor) {
+		return fmt.Errorf("revision %d or id %d is below the start of its era", m.LastRev, m.IDs)
+	}
+	if !m.Small() && m.IDs>>command.CounterBits != 0 {
 		return fmt.Errorf("%d ids do not fit beside an incarnation", m.IDs)
 	}
 	last := m.WithIncarnation(m.IDs)

@@ -86,7 +86,7 @@ func (t *counters) store(values map[string]uint64, name string, v uint64) {
 
 // block reserves ids of one name: unique and growing for ever, also over recoveries. What
 // a caller does not use of its block is lost, because nobody could say whether it was
-// used.
+// used. The caller must wait until the clock has passed a block of small numbers, or a successor could repeat them.
 func (t *counters) block(a *apply, c *command.IDBlock) command.Result {
 	if why := command.NameProblem(c.Name); why != "" {
 		return table.Invalid("id block " + why)
@@ -101,11 +101,14 @@ func (t *counters) block(a *apply, c *command.IDBlock) command.Result {
 	first := a.m.NextAfter(cmp.Or(t.blocks[c.Name], t.floor))
 	last := first + c.Size - 1
 	// Behind the last id of an incarnation begin those of the next, which must not be given before it.
-	if last>>command.CounterBits != a.m.Incarnation {
+	if !a.m.Small() && last>>command.CounterBits != a.m.Incarnation {
 		return table.Full(command.NoBound, "ids of one name", 1<<command.CounterBits-1)
 	}
 	t.savedBlocks.BeforeWrite(c.Name)
 	t.store(t.blocks, c.Name, last)
+	if a.m.Small() {
+		return command.Result{N: first, Token: command.Token(a.m.Lead(last, a.Clock))}
+	}
 	return command.Result{N: first}
 }
 

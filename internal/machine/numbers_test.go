@@ -57,8 +57,8 @@ func TestANewClusterExceedsTheNumbersOfOneThatWasRestoredManyTimes(t *testing.T)
 		restore func(c *bulk, backup []byte)
 	}{
 		{"restore", version.Fourth, func(c *bulk, backup []byte) { require.Equal(t, command.OK, c.bringBackup(backup).Code) }},
-		{"lost majority", version.Fourth, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreSelf(0, 0, 0)) }},
-		{"lost majority at version 3", version.Third, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreSelf(0, 0, 0)) }},
+		{"lost majority", version.Fourth, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreSelf(Numbers{}, 0)) }},
+		{"lost majority at version 3", version.Third, func(c *bulk, _ []byte) { require.NoError(t, c.m.RestoreSelf(Numbers{}, 0)) }},
 	}
 	for _, way := range ways {
 		for _, pause := range []time.Duration{100 * time.Millisecond, 4 * time.Second} {
@@ -94,7 +94,7 @@ func TestARestoreExceedsUnrecordedNumbersWhateverTheClockSays(t *testing.T) {
 		for _, furtherBehind := range []time.Duration{0, 0, time.Minute} {
 			m, err := decoded(state, nil)
 			require.NoError(t, err)
-			m.Exceed(command.IncarnationOf(last.m.Rev()), last.m.Base())
+			m.Exceed(last.m.Numbers())
 			backup, err := m.IntoBackup(Destination{Version: version.Fourth})
 			require.NoError(t, err)
 			next := newBulkAt(t, version.Fourth, time.Second)
@@ -110,7 +110,7 @@ func TestARestoreExceedsUnrecordedNumbersWhateverTheClockSays(t *testing.T) {
 func TestAClaimWithoutABaseReservesItsWholeIncarnation(t *testing.T) {
 	c := startFromClock(t, version.Fourth, lateInTheHour)
 	claimed := c.m.Incarnation
-	require.NoError(t, c.m.RestoreSelf(claimed, 0, 0))
+	require.NoError(t, c.m.RestoreSelf(Numbers{Era: command.Era{Incarnation: claimed}}, 0))
 	require.Greater(t, c.m.Base(), claimed<<command.CounterBits|table.CounterMask)
 }
 
@@ -118,7 +118,7 @@ func TestABackupForVersionThreeContinuesAboveItsRevisions(t *testing.T) {
 	c := startFromClock(t, version.Third, lateInTheHour)
 	for range 3 {
 		c.pass(time.Second)
-		require.NoError(t, c.m.RestoreSelf(0, 0, 0))
+		require.NoError(t, c.m.RestoreSelf(Numbers{}, 0))
 	}
 	before := c.m.Rev()
 	c.other = c.openFor("restorer", time.Hour)

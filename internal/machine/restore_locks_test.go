@@ -163,7 +163,7 @@ func TestAfterALostMajorityASessionLastsAsIfItsLostRenewalsWereKnown(t *testing.
 		{Kind: command.KeyPut, Key: "ephemeral", Session: holder}, {Kind: command.KeyPut, Key: "lasting"},
 	}})
 	c.pass(3 * time.Minute) // the next renewal is lost
-	require.NoError(t, c.m.RestoreSelf(0, 0, time.Minute))
+	require.NoError(t, c.m.RestoreSelf(Numbers{}, time.Minute))
 	require.Equal(t, 10*time.Minute, time.Duration(c.m.sessions.open(holder).Deadline-c.clock))
 	require.Zero(t, c.m.keys.revision("ephemeral"))
 	require.Equal(t, command.IncarnationOf(c.m.Rev()), command.IncarnationOf(c.m.keys.revision("lasting")))

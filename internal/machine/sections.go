@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -70,8 +71,8 @@ func (s *section) existsAt(clusterVersion uint8) bool {
 	return s.since <= clusterVersion && (!ends || clusterVersion < until)
 }
 
-// Fields codes all that follows the version byte of a snapshot.
-func (m *Machine) Fields(k *codec.Coder) {
+// headerFields codes what precedes the sections.
+func (m *Machine) headerFields(k *codec.Coder) {
 	k.Uint64(&m.applied)
 	k.Uint64(&m.term)
 	k.Uint64(&m.clock)
@@ -81,6 +82,29 @@ func (m *Machine) Fields(k *codec.Coder) {
 	k.Uint64((*uint64)(&m.LastRev))
 	k.Uint64(&m.Incarnation)
 	k.Uint64(&m.IDs)
+	if k.Has(version.SmallNumbers) {
+		k.Uint64((*uint64)(&m.RevStart))
+	}
+}
+
+// MaxHeader is the most bytes that precede the sections of a snapshot.
+const MaxHeader = 128
+
+// EraOf returns the era of a snapshot from its first [MaxHeader] bytes.
+func EraOf(start []byte) (command.Era, error) {
+	v, err := command.VersionOf(start)
+	if err != nil {
+		return command.Era{}, err
+	}
+	var m Machine
+	k := codec.Reader(start[1:], v)
+	m.headerFields(&k)
+	return m.Era(), k.Err
+}
+
+// Fields codes all that follows the version byte of a snapshot.
+func (m *Machine) Fields(k *codec.Coder) {
+	m.headerFields(k)
 	tagged := m.ClusterVersion >= version.TaggedSnapshots
 	for _, s := range m.sections() {
 		if s.existsAt(m.ClusterVersion) && k.Err == nil {

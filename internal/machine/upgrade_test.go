@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
@@ -88,11 +89,9 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 
 // splitSections cuts a tagged snapshot into its header and its sections.
 func splitSections(snapshot []byte) (parts [][]byte) {
-	at := 1
-	for range 8 {
-		_, n := binary.Uvarint(snapshot[at:])
-		at += n
-	}
+	k := codec.Reader(snapshot[1:], snapshot[0])
+	new(Machine).headerFields(&k)
+	at := len(snapshot) - int(k.Remaining())
 	parts = append(parts, snapshot[:at:at])
 	for at < len(snapshot) {
 		end := at + 1 + sectionLengthBytes + int(binary.BigEndian.Uint64(snapshot[at+1:]))

@@ -53,6 +53,7 @@ type step struct {
 	edits []edit
 	bytes int // of the values
 	rev   kv.Rev
+	era   command.Era // of rev
 	heard time.Time
 	last  lastChange // up to rev
 	term  uint64     // of the source before the step was read; 0 if unknown
@@ -195,7 +196,7 @@ func (m *mirror) nextBatch(ctx context.Context, in *inflow) (*step, error) {
 // link is no longer the checked one, because the source may have been rolled back in between.
 func (m *mirror) read(ctx context.Context, start *cursor, checked *link, steps chan<- step) error {
 	var s step
-	from, last := start.Rev, start.Last
+	from, era, last := start.Rev, start.era(), start.Last
 	for u, err := range m.remote.keeper.Watch(ctx, command.TopicKeys, m.from, command.Rev(from)) { // unlike kv, it tells expiries
 		if err != nil {
 			return fmt.Errorf("watch the source: %w", err)
@@ -209,13 +210,13 @@ func (m *mirror) read(ctx context.Context, start *cursor, checked *link, steps c
 				return err
 			}
 			s.add(e)
-			last.note(e)
+			last.note(era, e)
 		}
 		if len(s.edits) > 0 && !u.Event.Last {
 			continue
 		}
 		from = max(from, kv.Rev(u.Rev))
-		s.rev, s.heard, s.last = from, time.Now(), last
+		s.rev, s.era, s.heard, s.last = from, era, time.Now(), last
 		select {
 		case steps <- s:
 			s = step{}
@@ -240,7 +241,7 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 		}
 	}
 
-	next := cursor{MirrorInfo: m.cursor.Load().MirrorInfo, Genesis: m.remote.client.Genesis(), Term: s.term, Last: s.last}
+	next := cursor{MirrorInfo: m.cursor.Load().MirrorInfo, Genesis: m.remote.client.Genesis(), Term: s.term, Era: s.era, Last: s.last}
 	next.MirrorStatus = MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}
 	if m.fitsWithCursor(len(s.edits), s.bytes) && (!s.repair || s.bytes <= mergeBytes) {
 		return m.commit(ctx, s.edits, &next)

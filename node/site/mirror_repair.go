@@ -12,7 +12,10 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/lease"
 )
+
+var errSourceReplaced = errors.New("the source's state was replaced while it was read")
 
 // repair makes the copy equal to the source's current state, and writes only the differences.
 func (m *mirror) repair(ctx context.Context) error {
@@ -69,11 +72,12 @@ type difference struct {
 // apply it. Edits that free capacity come first.
 func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	c := m.cursor.Load()
-	d := &difference{step: step{repair: true}, local: copySizes{}, evidence: newEvidence(c)}
+	d := &difference{step: step{repair: true}, local: copySizes{}}
 	source, err := m.readSource(ctx, &d.step)
 	if err != nil {
 		return nil, err
 	}
+	d.evidence = newEvidence(c, d.era)
 	if err := m.checkCopy(ctx, ownChanges{}); err != nil {
 		return nil, err
 	}
@@ -82,7 +86,7 @@ func (m *mirror) compare(ctx context.Context) (*difference, error) {
 		return nil, err
 	}
 	if c.Rev != 0 { // the revisions of the deletions since then are unknown
-		d.last.Any = counterOf(d.rev)
+		d.last.Any = d.era.Counter(command.Rev(d.rev))
 	}
 
 	for e, err := range m.local.Scan(ctx, m.to) {
@@ -127,27 +131,45 @@ func (m *mirror) readSource(ctx context.Context, s *step) (keys map[string]kv.En
 	if s.term, err = m.remote.term(ctx, termRefresh); err != nil {
 		return nil, err
 	}
-	keys = map[string]kv.Entry{}
-	for c, err := range m.remote.KV("").Watch(ctx, m.from) { // unlike Scan, it tells the revision
-		if err != nil {
-			return nil, err
-		}
-		if c.Kind == kv.Synced {
-			s.rev, s.heard = c.Rev, time.Now()
-			break
-		}
-		key := strings.TrimPrefix(c.Entry.Key, m.from)
-		keys[key] = c.Entry
-		s.last.put(key, c.Entry)
+	for err = errSourceReplaced; errors.Is(err, errSourceReplaced); {
+		keys, err = m.readKeys(ctx, s)
 	}
-	if s.heard.IsZero() {
-		return nil, cmp.Or(context.Cause(ctx), errors.New("the source's keys ended early"))
+	if err != nil {
+		return nil, err
+	}
+	for key, e := range keys {
+		s.last.put(s.era, key, e)
 	}
 
 	if err := m.loadExpiries(ctx); err != nil || m.expiries == nil {
 		return keys, err
 	}
 	return keys, m.catchUp(ctx, keys, s)
+}
+
+// readKeys returns the source's keys without their prefix, and notes their revision and era in s.
+func (m *mirror) readKeys(ctx context.Context, s *step) (map[string]kv.Entry, error) {
+	keys := map[string]kv.Entry{}
+	for c, err := range m.remote.KV("").Watch(ctx, m.from) { // unlike Scan, it tells the revision
+		if err != nil {
+			return nil, err
+		}
+		if c.Kind != kv.Synced {
+			keys[strings.TrimPrefix(c.Entry.Key, m.from)] = c.Entry
+			continue
+		}
+
+		era, now, err := lease.ReadEra(ctx, m.remote.client, m.from)
+		if err != nil {
+			return nil, err
+		}
+		if read := command.Rev(c.Rev); era.Follows(read) || now < read {
+			return nil, errSourceReplaced
+		}
+		s.rev, s.era, s.heard = c.Rev, era, time.Now()
+		return keys, nil
+	}
+	return nil, cmp.Or(context.Cause(ctx), errors.New("the source's keys ended early"))
 }
 
 // catchUp applies the source's latest changes to its keys. The expiries were read after those, so a
@@ -170,7 +192,7 @@ func (m *mirror) catchUp(ctx context.Context, keys map[string]kv.Entry, s *step)
 				return err
 			}
 			m.expiries.note(e)
-			s.last.note(e)
+			s.last.note(s.era, e)
 			if e.delete {
 				delete(keys, e.key)
 			} else {

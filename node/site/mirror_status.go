@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -60,15 +61,21 @@ type cursor struct {
 	Genesis uint64 `json:"genesis,string"`
 
 	// The cursors of older releases lack these fields.
-	Term          uint64     `json:"term,omitempty"` // a Raft term of the source in which it had Rev, or an earlier one
-	Last          lastChange `json:"last,omitzero"`
-	RefusedSource sourceID   `json:"refused_source,omitzero"`
-	Checked       kv.Rev     `json:"checked,omitempty"`   // see mirror.checked
-	Edits         int        `json:"edits,omitempty"`     // of the copy that follow the cursor in its transaction
-	Announced     digest     `json:"announced,omitempty"` // of edits that follow in a transaction of their own
+	Term          uint64      `json:"term,omitempty"` // a Raft term of the source in which it had Rev, or an earlier one
+	Era           command.Era `json:"era,omitzero"`   // of Rev; read it with era
+	Last          lastChange  `json:"last,omitzero"`
+	RefusedSource sourceID    `json:"refused_source,omitzero"`
+	Checked       kv.Rev      `json:"checked,omitempty"`   // see mirror.checked
+	Edits         int         `json:"edits,omitempty"`     // of the copy that follow the cursor in its transaction
+	Announced     digest      `json:"announced,omitempty"` // of edits that follow in a transaction of their own
 
 	stored    kv.Rev // the local revision of the key, if the cursor was read from it
 	malformed error  // if set, only To is valid
+}
+
+// era returns the era of Rev. The cursors of older releases have none, and their revisions show it.
+func (c *cursor) era() command.Era {
+	return cmp.Or(c.Era, command.Era{Incarnation: command.IncarnationOf(command.Rev(c.Rev))})
 }
 
 func (c *cursor) encode() []byte {

@@ -2,15 +2,17 @@ package outbox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 )
 
 // A receipt is the key that names the last batch of a table. It makes the hand-over exactly once:
@@ -32,6 +34,7 @@ type receipt struct {
 	// These are not stored.
 	identity int64
 	rev      kv.Rev
+	restored bool // the cluster may have had a restore since it stored the receipt before
 }
 
 const receiptFormat = 1
@@ -67,11 +70,8 @@ func (r receipt) next(rows []row) receipt {
 	return r
 }
 
-// continuous reports whether the cluster has had no restore since it stored the receipt. A restore
-// changes the high bits of all revisions.
-func (r *receipt) continuous() bool {
-	return r.rev != 0 && uint64(r.rev)>>command.CounterBits == r.replaces>>command.CounterBits
-}
+// continuous reports whether the cluster has had no restore since it stored the receipt.
+func (r *receipt) continuous() bool { return r.rev != 0 && !r.restored }
 
 func (r *receipt) sameBatch(other *receipt) bool {
 	return r.identity == other.identity && bytes.Equal(command.Encode(r), command.Encode(other))
@@ -85,15 +85,24 @@ func (r *receipt) namesAny(rows []row) bool {
 func (o *Outbox) readReceipt(ctx context.Context, identity int64) (receipt, error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
-	e, err := o.keys.Get(ctx, o.key(receiptDir, identity))
-	r := receipt{identity: identity, rev: e.Rev}
-	if errors.Is(err, kv.ErrNotFound) {
-		return r, nil
+
+	// Unlike Get, a scan tells the era.
+	key := o.key(receiptDir, identity)
+	res, err := primitive.Keys.Keeper(o.keys).Query(ctx, &command.Query{Kind: command.QueryScan, Name: key, Limit: 1})
+	var page command.KeyList
+	if err == nil {
+		err = cmp.Or(outcome.Refused("read the receipt", res), command.Decode(res.Body, &page))
 	}
-	if err == nil && command.Decode(e.Value, &r) != nil {
-		err = fmt.Errorf("key %q is damaged, or a newer release has written it", e.Key)
+	r := receipt{identity: identity}
+	if err != nil || len(page.Entries) == 0 || page.Entries[0].Key != key {
+		return r, err
 	}
-	return r, err
+
+	if command.Decode(page.Entries[0].Value, &r) != nil {
+		return r, fmt.Errorf("key %q is damaged, or a newer release has written it", key)
+	}
+	r.rev, r.restored = kv.Rev(page.Entries[0].Rev), command.EraOfScan(res).Follows(command.Rev(r.replaces))
+	return r, nil
 }
 
 // writeReceipt commits r together with what add submits, and sets its revision.
@@ -110,6 +119,7 @@ func (o *Outbox) writeReceipt(ctx context.Context, r *receipt, add func(context.
 		tx.Put(o.key(receiptDir, r.identity), command.Encode(r), kv.IfRev(kv.Rev(r.replaces)))
 		return nil
 	}, opts...)
+	r.restored = r.replaces == 0 // otherwise the condition shows that there was none
 	return err
 }
 

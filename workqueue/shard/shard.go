@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,10 +73,14 @@ func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
 			return lock.ErrStaleToken
 		case s.term.count == 0: // nothing would delete the checkpoint of a removed shard
 			switch e, err := tx.Get(shardDir + s.name); {
-			case err == nil && restoredBetween(s.created, e.Created):
-				return lock.ErrStaleToken
-			case errors.Is(err, kv.ErrNotFound), err == nil && e.Created != s.created:
+			case errors.Is(err, kv.ErrNotFound):
 				return noShard(s.name)
+			case err == nil && e.Created != s.created:
+				restored, err := s.group.restoredSince(ctx, s.created)
+				if restored {
+					return lock.ErrStaleToken
+				}
+				return cmp.Or(err, noShard(s.name))
 			}
 		}
 		tx.Put(checkpointDir+s.name, data, kv.Guard(s))
@@ -84,9 +89,10 @@ func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
 	return s.group.wrap(fmt.Sprintf("store the checkpoint of %s in", display.Quote(s.name)), err)
 }
 
-// restoredBetween reports whether a backup was restored between two revisions.
-func restoredBetween(a, b kv.Rev) bool {
-	return command.IncarnationOf(command.Rev(a)) != command.IncarnationOf(command.Rev(b))
+// restoredSince reports whether a backup was restored after a revision.
+func (g *Group) restoredSince(ctx context.Context, rev kv.Rev) (bool, error) {
+	era, _, err := lease.ReadEra(ctx, g.keeper, g.prefix+specKey)
+	return err == nil && era.Follows(command.Rev(rev)), err
 }
 
 // LastCheckpoint returns what this owner or an earlier one stored last, or nil.

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -100,8 +99,8 @@ func (v *Voter) LeavesForGood(p *config.Peer) bool { return v.leaving.permanent(
 type publishedState struct {
 	mu            sync.Mutex
 	applied, hash uint64
-	rev           command.Rev
-	base, clock   uint64
+	numbers       machine.Numbers
+	clock         uint64
 	size, limit   int64 // the usage and the value of memory_bytes
 	limitDerived  bool
 	erasure       machine.Erasure
@@ -112,7 +111,7 @@ func (v *Voter) publishState() {
 	applied, hash := v.machine.Applied(), v.machine.Hash()
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
-	v.state.applied, v.state.hash, v.state.rev, v.state.base = applied, hash, v.machine.Rev(), v.machine.Base()
+	v.state.applied, v.state.hash, v.state.numbers = applied, hash, v.machine.Numbers()
 	v.state.clock = v.machine.Clock()
 	v.state.size, v.state.limit = v.machine.Size(), int64(v.machine.MemoryLimit())
 	v.state.limitDerived = v.machine.MemoryDerived()

@@ -14,12 +14,12 @@ import (
 
 // Position describes a replica. It is zero on a node without one.
 type Position struct {
-	Cluster uint64      // identifies the bootstrap
-	Index   uint64      // of the last applied entry
-	Rev     command.Rev // of the last change
-	Base    uint64      // above which tokens and IDs have been issued since the last restore
-	Current time.Time   // all that was committed before this time is applied; zero if unknown
-	Voters  int         // their number, as far as the replica has applied changes
+	machine.Numbers // Rev is that of the last change
+
+	Cluster uint64    // identifies the bootstrap
+	Index   uint64    // of the last applied entry
+	Current time.Time // all that was committed before this time is applied; zero if unknown
+	Voters  int       // their number, as far as the replica has applied changes
 
 	Uptime time.Duration // for which the cluster has had a leader, up to the last applied entry
 
@@ -134,8 +134,9 @@ type Continuation struct {
 	Source  string    // of State, for the log
 	Current time.Time // State has all that was committed before this time
 
-	// Index, Incarnation and Base are the highest that the cluster is known to have reached; see machine.Machine.Exceed.
-	Index, Incarnation, Base uint64
+	// Index and Numbers are the highest that the cluster is known to have reached.
+	Index   uint64
+	Numbers machine.Numbers
 }
 
 // Store is a backup store, as a node sees it that may continue a cluster that has lost its majority.

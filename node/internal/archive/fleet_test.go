@@ -107,7 +107,7 @@ const interval = 10 * time.Second
 func inBubble(t *testing.T, test func(f *fleet)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // numbers follow the clock only from 2026
+		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // incarnations follow the clock only from 2026
 		f := &fleet{T: t, store: &memStore{objects: map[string][]byte{}}, log: &logtest.Buffer{}, network: memnet.New(1)}
 		f.network.SetAll(memnet.Rule{Delay: time.Millisecond})
 		f.cfg = node.Config{

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/forming"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/seam/localstate"
@@ -47,7 +46,7 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Continuation, from
 		}
 		if f.cluster == r.Group.Cluster && f.index > r.Index {
 			r.State = func(context.Context) (*machine.Machine, error) { return m, nil }
-			r.Source, r.Current, r.Incarnation, r.Base = a.folder.path(f.name), f.taken, command.IncarnationOf(m.Rev()), m.Base()
+			r.Source, r.Current, r.Numbers = a.folder.path(f.name), f.taken, m.Numbers()
 		}
 		r.Index = max(r.Index, p.newest().index)
 	}
@@ -55,12 +54,12 @@ func (s lossStore) Continue(ctx context.Context, r localstate.Continuation, from
 		return r, nil
 	}
 
-	if p.claim.Incarnation > r.Incarnation {
-		r.Incarnation, r.Base = p.claim.Incarnation, p.claim.Base
+	if p.claim.Incarnation > r.Numbers.Era.Incarnation {
+		r.Numbers = p.claim.numbers()
 	}
 	r.Lineage.Origin, r.Lineage.Age = cmp.Or(p.claim.Origin, r.Lineage.Origin, r.Group.Cluster), max(r.Lineage.Age, p.claim.Age)
 
-	next := claim{Incarnation: max(r.Incarnation+1, machine.IncarnationAt(time.Now().UnixNano())), Backup: p.claim.Backup}
+	next := claim{Backup: p.claim.Backup}.withNumbers(r.Numbers.Next(time.Now().UnixNano()))
 	r.Lineage, err = a.takeOver(ctx, p, r.Group, r.Lineage, next)
 	return r, err
 }

@@ -19,11 +19,11 @@ const (
 	maxReplaced  = 5
 )
 
-// headBytes is enough of a backup to decrypt and decompress its first line.
+// headBytes is enough of a backup to decrypt and decompress its first line and the header of its state.
 const headBytes = 3 * chunkBytes
 
 // replacedStates returns the names of the backups that stay because of a restore, which shows as a change
-// of incarnation between two backups of one owner. backups has the newest first. The owner's newest backup
+// of era between two backups of one owner. backups has the newest first. The owner's newest backup
 // stays too, because the change could not be seen without it. It reads only what decides about the
 // expired backups in old.
 func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[string]bool {
@@ -32,7 +32,7 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 		expires[f.name] = true
 	}
 
-	maps.DeleteFunc(a.revisions, func(name string, _ command.Rev) bool {
+	maps.DeleteFunc(a.eras, func(name string, _ knownEra) bool {
 		return !slices.ContainsFunc(backups, func(f file) bool { return f.name == name })
 	})
 
@@ -47,14 +47,14 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 			continue
 		}
 
-		before, errBefore := a.revisionOf(ctx, f)
-		after, errAfter := a.revisionOf(ctx, next)
+		before, errBefore := a.eraOf(ctx, f)
+		after, errAfter := a.eraOf(ctx, next)
 		switch err := errors.Join(errBefore, errAfter); {
 		case err != nil:
 			if ctx.Err() == nil && a.failureLog.Allow("unread", logEvery) {
 				a.cfg.Logger.Warn("backups: an older backup cannot be read, and is kept for now", "err", display.Error(err))
 			}
-		case before == 0 || after == 0 || command.IncarnationOf(before) == command.IncarnationOf(after):
+		case !before.readable || !after.readable || before == after:
 			continue
 		default:
 			restores++
@@ -65,19 +65,26 @@ func (a *Archiver) replacedStates(ctx context.Context, backups, old []file) map[
 	return spared
 }
 
-// revisionOf returns the revision of a backup, or 0 if it is damaged or needs another key.
-func (a *Archiver) revisionOf(ctx context.Context, f file) (command.Rev, error) {
-	if rev, ok := a.revisions[f.name]; ok {
-		return rev, nil
+// knownEra is the era of a backup.
+type knownEra struct {
+	command.Era
+	readable bool // false if the backup is damaged, or needs another key
+}
+
+func (a *Archiver) eraOf(ctx context.Context, f file) (knownEra, error) {
+	if era, ok := a.eras[f.name]; ok {
+		return era, nil
 	}
 	var start backupfile.Blocks
 	if err := a.folder.read(ctx, f.name, headBytes, &start); err != nil {
-		return 0, err
+		return knownEra{}, err
 	}
-	var head backupfile.Head
-	if plain, err := Decrypt(start.Drain(), a.cfg.Keys); err == nil {
-		head, _ = backupfile.ReadHead(plain)
+
+	var era command.Era
+	plain, err := Decrypt(start.Drain(), a.cfg.Keys)
+	if err == nil {
+		era, err = backupfile.ReadEra(plain)
 	}
-	a.revisions[f.name] = command.Rev(head.Revision)
-	return command.Rev(head.Revision), nil
+	a.eras[f.name] = knownEra{era, err == nil}
+	return a.eras[f.name], nil
 }

@@ -179,6 +179,6 @@ func (a *Archiver) takeOver(ctx context.Context, before predecessor, g forming.G
 		return l, errors.Join(err, a.folder.delete(ctx, own.claimName()))
 	}
 
-	a.update(func(s *state) { s.owner, s.reserved = own, c.Incarnation })
+	a.update(func(s *state) { s.owner, s.reserved = own, c.numbers() })
 	return l, nil
 }

@@ -12,6 +12,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -129,13 +130,20 @@ func (s *stickyReader) Read(b []byte) (n int, _ error) {
 	return n, s.err
 }
 
-// ReadHead returns the first line of a backup, and does not check the rest.
-func ReadHead(r io.Reader) (head Head, _ error) {
+// ReadEra returns the era of a backup's state, and does not check the rest.
+func ReadEra(r io.Reader) (command.Era, error) {
 	in, compressed, err := decompress(r)
-	if err == nil {
-		_, head, err = readHead(in, compressed)
+	if err != nil {
+		return command.Era{}, err
 	}
-	return head, err
+	if _, _, err := readHead(in, compressed); err != nil {
+		return command.Era{}, err
+	}
+	start, err := peek(in, machine.MaxHeader)
+	if err != nil {
+		return command.Era{}, err
+	}
+	return machine.EraOf(start)
 }
 
 // decompress returns the content of r, which may be compressed with gzip.

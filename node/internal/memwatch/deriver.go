@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/localstate"
 	"github.com/clatter-go/clatter/internal/wait"
 	"github.com/clatter-go/clatter/node/internal/sizing"
@@ -52,7 +51,7 @@ func (d *Deriver) Run(ctx context.Context) {
 // step returns the time until the next one.
 func (d *Deriver) step(ctx context.Context) time.Duration {
 	p, process := d.Position(), d.Process()
-	now := circumstances{process.Derived(), p.Voters, p.Cluster, command.IncarnationOf(p.Rev)}
+	now := circumstances{process.Derived(), p.Voters, p.Cluster, p.Era.Incarnation}
 	if !p.Votes {
 		d.offered = circumstances{}
 	}

@@ -2,7 +2,7 @@ package table
 
 import "github.com/clatter-go/clatter/internal/command"
 
-// A token, ID or revision is an incarnation on top of a counter. A restore must continue above all numbers
+// Unless the numbers are small, a token, ID or revision is an incarnation on top of a counter. A restore must continue above all numbers
 // that were issued before it, also those that no state has recorded.
 //
 // Revisions always begin a new incarnation, because that is how clients notice a restore. Tokens and IDs
