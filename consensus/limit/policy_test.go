@@ -60,16 +60,11 @@ func (r *route) set(rate float64) {
 	require.NoError(r.t, r.node.Limiter("api", perMinute(rate)).Set(r.t.Context(), perMinute(rate)))
 }
 
-func (r *route) finalize() {
-	require.NoError(r.t, r.node.Admin().Finalize(r.t.Context()))
-}
-
-// onRoute runs a test in a cluster that begins at the version of the previous release.
 func onRoute(t *testing.T, test func(t *testing.T, r *route)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &route{t: t}
 		r.node = nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) {
-			c.FinalizeAfter, c.Logger = node.FinalizeManually, slog.New(slog.NewTextHandler(r, nil))
+			c.Logger = slog.New(slog.NewTextHandler(r, nil))
 		})).Node(0)
 		test(t, r)
 	})
@@ -77,56 +72,29 @@ func onRoute(t *testing.T, test func(t *testing.T, r *route)) {
 
 func TestAHandlerAppliesADeployedLimitAndUndoesNoSet(t *testing.T) {
 	testsize.LargeRaced(t)
-	for name, finalized := range map[string]bool{"newest": true, "previous": false} {
-		t.Run(name, func(t *testing.T) {
-			onRoute(t, func(t *testing.T, r *route) {
-				if finalized {
-					r.finalize()
-				}
-				require.Equal(t, 100, r.serve(100))
-				require.Equal(t, 10, r.serve(100, 10), "a rolling deploy")
-				require.Equal(t, 1, r.adoptions())
-				require.Equal(t, 100, r.serve(100), "a rollback")
-				require.Equal(t, 2, r.adoptions())
+	onRoute(t, func(t *testing.T, r *route) {
+		require.Equal(t, 100, r.serve(100))
+		require.Equal(t, 10, r.serve(100, 10), "a rolling deploy")
+		require.Equal(t, 1, r.adoptions())
+		require.Equal(t, 100, r.serve(100), "a rollback")
+		require.Equal(t, 2, r.adoptions())
 
-				r.set(5)
-				require.Equal(t, 5, r.serve(100))
-				require.Equal(t, 5, r.serve(200), "a deploy of a new limit")
-				require.Equal(t, 2, r.adoptions())
+		r.set(5)
+		require.Equal(t, 5, r.serve(100))
+		require.Equal(t, 5, r.serve(200), "a deploy of a new limit")
+		require.Equal(t, 2, r.adoptions())
 
-				require.Equal(t, 5, r.serve(5))
-				require.Equal(t, 7, r.serve(7), "the programs have taken the limit over")
-			})
-		})
-	}
+		require.Equal(t, 5, r.serve(5))
+		require.Equal(t, 7, r.serve(7), "the programs have taken the limit over")
+	})
 }
 
 func TestASetBackToTheLimitOfAnOlderProgramStays(t *testing.T) {
 	onRoute(t, func(t *testing.T, r *route) {
-		r.finalize()
 		require.Equal(t, 10, r.serve(100, 10))
 		r.set(100)
 		require.Equal(t, 100, r.serve(100, 10))
 		require.Equal(t, 100, r.serve(10))
-	})
-}
-
-func TestASetFromBeforeAnUpgradeStays(t *testing.T) {
-	onRoute(t, func(t *testing.T, r *route) {
-		r.serve(100)
-		r.set(5)
-		r.finalize()
-		require.Equal(t, 5, r.serve(100))
-		require.Equal(t, 5, r.serve(200))
-	})
-}
-
-func TestALimitThatNobodyHasSetFollowsTheProgramAfterAnUpgrade(t *testing.T) {
-	onRoute(t, func(t *testing.T, r *route) {
-		r.serve(100)
-		r.serve(50)
-		r.finalize()
-		require.Equal(t, 10, r.serve(10))
 	})
 }
 

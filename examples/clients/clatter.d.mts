@@ -102,11 +102,11 @@ export declare class Lease {
 export declare class Task extends Lease {
     taskId: string;
     attempt: number;
-    /** Whether the task is dead if this attempt fails. An agent of the previous release does not send that. */
-    lastAttempt: boolean | undefined;
+    /** Whether the task is dead if this attempt fails. */
+    lastAttempt: boolean;
     payloadJson: string;
-    /** When it was submitted. An agent of the previous release does not send that. */
-    submitted: Date | undefined;
+    /** When it was submitted. */
+    submitted: Date;
     _pauseKeyMs: number;
     /** @param {Session} session @param {Message} grant @param {number} sent */
     constructor(session: Session, grant: Message, sent: number);

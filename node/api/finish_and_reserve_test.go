@@ -43,12 +43,10 @@ func requestsForTasks(n *node.Node) uint64 {
 	return 0
 }
 
-func TestAFinishSharesItsCommitWithTheNextTaskOnceTheUpgradeIsFinalized(t *testing.T) {
+func TestAFinishSharesItsCommitWithTheNextTask(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const trip, tasks = 20 * time.Millisecond, 10
-		cluster := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: trip / 2}), nodetest.Configure(func(_ int, cfg *node.Config) {
-			cfg.FinalizeAfter = node.FinalizeManually
-		}))
+		cluster := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: trip / 2}))
 		n := cluster.Node((cluster.Index(cluster.WaitLeader(t.Context())) + 1) % 3)
 		c, q := mount(t, n, api.Config{}), openInts(t, n, workqueue.Config{})
 		for range 2*tasks + 2 {
@@ -67,8 +65,6 @@ func TestAFinishSharesItsCommitWithTheNextTaskOnceTheUpgradeIsFinalized(t *testi
 		work()
 		requireTasks(t, q, tasks, 1, tasks+1)
 
-		require.NoError(t, n.Admin().Finalize(t.Context()))
-		time.Sleep(time.Second)
 		before := requestsForTasks(n)
 		require.Positive(t, before)
 		require.Less(t, work(), 2.2, "one commit takes two")

@@ -176,13 +176,9 @@ func TestAnIdleElectionObserverSurvivesErasureAndALeaderChange(t *testing.T) {
 	})
 }
 
-func TestErasureCannotBeLimitedBeforeTheUpgradeIsFinalized(t *testing.T) {
+func TestErasureRefusesAShortLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, manually).Node(0)
-		require.ErrorIs(t, n.Admin().SetLimit(t.Context(), node.LimitErasureSeconds, 60), consensus.ErrVersion)
-		require.ErrorIs(t, n.Admin().SetLimit(t.Context(), node.LimitErasureSeconds, 9), consensus.ErrInvalid)
-		require.Zero(t, limitUsage(t, n, node.LimitErasureSeconds))
-		require.EqualValues(t, 10_000, limitUsage(t, n, node.LimitSchedules).Max)
+		require.ErrorIs(t, nodetest.Single(t).Admin().SetLimit(t.Context(), node.LimitErasureSeconds, 9), consensus.ErrInvalid)
 	})
 }

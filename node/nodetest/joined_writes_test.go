@@ -207,30 +207,3 @@ func TestJoinedWritesHappenAsTheirOutcomesSay(t *testing.T) {
 		})
 	}
 }
-
-func TestWritesAreJoinedOnceTheClusterIsFinalized(t *testing.T) {
-	testsize.Medium(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const delay = 10 * time.Millisecond
-		u := startAtLevels(t, []int{current, current, current, previous, current}, nodetest.Links(memnet.Rule{Delay: delay}))
-		u.restartAt(current, 3)
-		u.requireVersion(previous)
-
-		n := u.Node(4)
-		commands := commandCounter(t, n)
-		putAll := func() int {
-			commands()
-			sideBySide(100, func(i int) { assert.NoError(t, putBytes(n, 1)(t.Context(), i)) })
-			return commands()
-		}
-		require.Equal(t, 100, putAll())
-
-		load := startAppenders(t, n, 40, 3*delay/2)
-		until(t, upgradeWait/2, "the cluster is finalized", func() bool { return u.Node(0).Admin().Finalize(u.ctx()) == nil })
-		until(t, upgradeWait/2, "the client knows that", func() bool { return u.status(4).ClusterVersion == current })
-		time.Sleep(20 * delay)
-		load.verify(n)
-		require.Less(t, putAll()+putAll()+putAll(), 280)
-	})
-}

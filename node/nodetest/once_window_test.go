@@ -56,12 +56,3 @@ func TestRefusedOnceKeysShowEverywhereUntilTheWindowIsShortened(t *testing.T) {
 		require.NotContains(t, diagnosed(t, n), "OnceKey")
 	})
 }
-
-func TestTheWindowOfOnceKeysCannotBeSetBeforeTheUpgradeIsFinalized(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, manually).Node(0)
-		require.ErrorIs(t, n.Admin().SetLimit(t.Context(), node.LimitOnceKeySeconds, 600), consensus.ErrVersion)
-		require.Zero(t, limitUsage(t, n, node.LimitOnceKeySeconds))
-	})
-}

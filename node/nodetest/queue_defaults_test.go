@@ -100,20 +100,6 @@ func TestASagaOpensWithItsOwnLeaseAfterAnInspectorHasActed(t *testing.T) {
 	})
 }
 
-func TestFinalizingPutsADeclaredMaxAttemptsInForce(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, manually).Node(0)
-		q := handle(t, n, workqueue.Config{MaxAttempts: 2}, workqueue.Workers{N: 2}, timeOutAll)
-		requireDeath(t, q, 2, "no timeout")
-		require.Zero(t, statsOfQueue(t, q).Settings.MaxAttempts)
-
-		require.NoError(t, n.Admin().Finalize(t.Context()))
-		time.Sleep(time.Second)
-		require.Equal(t, 2, statsOfQueue(t, q).Settings.MaxAttempts)
-	})
-}
-
 func TestDoctorAndErrorsTellOfDeadTasksAndOfACutRetention(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

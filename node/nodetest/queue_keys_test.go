@@ -170,26 +170,6 @@ func TestAnInterruptedDeleteKeyGoesOnWithRetry(t *testing.T) {
 	})
 }
 
-func TestLimitsOfKeysNameTheVersionThatTheyNeed(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		n := nodetest.New(t, 1, manually).Node(0)
-		q := leaveQueue(t, n, "jobs", workqueue.Config{MaxReadyPerKey: 1})
-		calls := func() []error {
-			return []error{
-				errorOf(q.Submit(t.Context(), "")), q.PauseKey(t.Context(), "a", time.Hour), q.DeleteKey(t.Context(), "a"),
-				q.Override(t.Context(), workqueue.Overrides{MaxReadyPerKey: 2}), errorOf(q.KeyStats(t.Context(), "a")),
-			}
-		}
-		for i, err := range calls() {
-			require.ErrorIs(t, err, consensus.ErrVersion, i)
-		}
-
-		require.NoError(t, n.Admin().Finalize(t.Context()))
-		require.NoError(t, errors.Join(calls()...))
-	})
-}
-
 func TestInvalidCallsOnAKeyAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -84,18 +84,15 @@ func followerIndex(t *testing.T, c *nodetest.Cluster) int {
 	return (c.Index(c.WaitLeader(t.Context())) + 1) % 3
 }
 
-func TestReserveLoopsStopWaitingForEachOtherWhenTheUpgradeIsFinalized(t *testing.T) {
+func TestReserveLoopsDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const tasks = 800
-		c := nodetest.New(t, 3, pipelineLinks, manually)
+		c := nodetest.New(t, 3, pipelineLinks)
 		n := c.Node(followerIndex(t, c))
 		q := leaveQueue(t, n, "jobs", workqueue.Config{})
 		submit(t, q, tasks)
 		loops := startReserveLoops(t, q, 16, time.Hour, nil)
-		require.InDelta(t, 6.3, loops.tripsPerTask(16), 1.3)
-
-		require.NoError(t, n.Admin().Finalize(t.Context()))
 		require.Less(t, loops.tripsPerTask(16), 4.8, "two commits take four")
 
 		time.Sleep(5 * time.Second)

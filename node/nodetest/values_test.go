@@ -12,7 +12,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
-	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/workqueue"
@@ -50,25 +49,6 @@ func TestATimeKeepsItsOffsetInEveryPlace(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, justAfterMidnight, got)
 		}
-	})
-}
-
-func TestAValueHasNotesOnlyOnceTheClusterIsFinalized(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx := t.Context()
-		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })).Node(0)
-		m := kv.MapOf[struct{ At time.Time }](n.KV(""))
-		stored := func() time.Time {
-			_, err := m.Put(ctx, "k", struct{ At time.Time }{justAfterMidnight})
-			require.NoError(t, err)
-			got, _, err := m.Get(ctx, "k")
-			require.NoError(t, err)
-			return got.At
-		}
-
-		require.Equal(t, justAfterMidnight.Local(), stored())
-		require.NoError(t, n.Admin().Finalize(ctx))
-		require.Equal(t, justAfterMidnight, stored())
 	})
 }
 
@@ -135,10 +115,10 @@ func TestTheResultOfAFunctionOfAnotherTypeIsNotReplayed(t *testing.T) {
 	})
 }
 
-func TestTheClientOfASiteLearnsThatItWasFinalized(t *testing.T) {
+func TestATimeKeepsItsOffsetInAnotherSite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, w := t.Context(), nodetest.NewWAN(t)
-		far, near := w.Cluster(1, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })), w.Cluster(1)
+		far, near := w.Cluster(1), w.Cluster(1)
 		for name, c := range map[string]*nodetest.Cluster{"far": far, "near": near} {
 			cfg := site.Config{Site: name, Secret: "ZK3QW7RT5YU2IO6PAS4DFGHJKL", Listen: c.GatewayAddr(0), Export: site.Export{Write: []string{site.All}}}
 			if c == near {
@@ -149,17 +129,11 @@ func TestTheClientOfASiteLearnsThatItWasFinalized(t *testing.T) {
 		sites := site.Open(near.Node(0))
 		defer func() { _ = sites.Close() }()
 		m := kv.MapOf[time.Time](sites.At("far").KV(""))
-		stored := func() time.Time {
-			_, err := m.Put(ctx, "k", justAfterMidnight)
-			require.NoError(t, err)
-			got, _, err := m.Get(ctx, "k")
-			require.NoError(t, err)
-			return got
-		}
 
-		require.Equal(t, justAfterMidnight.Local(), stored())
-		require.NoError(t, far.Node(0).Admin().Finalize(ctx))
-		time.Sleep(15 * time.Second)
-		require.Equal(t, justAfterMidnight, stored())
+		_, err := m.Put(ctx, "k", justAfterMidnight)
+		require.NoError(t, err)
+		got, _, err := m.Get(ctx, "k")
+		require.NoError(t, err)
+		require.Equal(t, justAfterMidnight, got)
 	})
 }

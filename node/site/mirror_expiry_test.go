@@ -6,14 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
@@ -144,30 +142,6 @@ func TestAnExpiredCopyDoesNotMakeAMirrorRefuseARestoredSource(t *testing.T) {
 		m.requireFollows()
 		require.Contains(t, m.copied(), "brief")
 	})
-}
-
-func TestACopyHasNoLifetimeWhileEitherSiteHasThePreviousVersion(t *testing.T) {
-	testsize.Medium(t)
-	t.Parallel()
-	for _, levels := range [][2]int{{version.Oldest, version.Newest}, {version.Newest, version.Oldest}} {
-		synctest.Test(t, func(t *testing.T) {
-			nyc, fra, sites, _ := sitesOfLevels(t, levels[0], levels[1])
-			ctx, r := t.Context(), sites.At("nyc")
-			require.NoError(t, nyc.Admin().Finalize(ctx))
-			require.NoError(t, fra.Admin().Finalize(ctx))
-			putAll(t, nyc.KV("src/"), "scanned", 1, "v", kv.TTL(10*time.Second))
-			defer startMirror(t, r, "copy/")()
-			awaitMirror(t, r, "copy/", 0)
-			awaitMirror(t, r, "copy/", putAll(t, nyc.KV("src/"), "watched", 1, "v", kv.TTL(10*time.Second)))
-
-			require.Zero(t, must(fra.KV("copy/").TTL(ctx, "scanned0"))(t))
-			require.Zero(t, must(fra.KV("copy/").TTL(ctx, "watched0"))(t))
-			time.Sleep(12 * time.Second)
-			require.Empty(t, copiedNames(t, fra))
-			stats, _ := site.GatewayStats(nyc)
-			require.Zero(t, stats.Refused+stats.Malformed)
-		})
-	}
 }
 
 // During a cut, a reservation is confirmed, another one expires, and a plain key changes.

@@ -24,12 +24,6 @@ import (
 // besideLevel starts the site fra with this build, and nyc with a build of the given level that holds its version.
 // It returns nyc's node, nyc's keys as fra sees them, and fra's log.
 func besideLevel(t *testing.T, level int) (*node.Node, *kv.KV, *logtest.Buffer) {
-	nyc, _, sites, log := sitesOfLevels(t, level, version.Newest)
-	return nyc, sites.At("nyc").KV(""), log
-}
-
-// sitesOfLevels starts two sites that hold their versions, and returns their nodes, and fra's Sites and log.
-func sitesOfLevels(t *testing.T, nycLevel, fraLevel int) (nyc, fra *node.Node, _ *site.Sites, _ *logtest.Buffer) {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // a probe of gossip can outlast Close
 	network := memnet.New(1)
 	start := func(name, host string, level int, log *logtest.Buffer) *node.Node {
@@ -53,10 +47,10 @@ func sitesOfLevels(t *testing.T, nycLevel, fraLevel int) (nyc, fra *node.Node, _
 	}
 
 	log := new(logtest.Buffer)
-	nyc, fra = start("nyc", "127.0.0.1", nycLevel, new(logtest.Buffer)), start("fra", "127.0.0.2", fraLevel, log)
+	nyc, fra := start("nyc", "127.0.0.1", level, new(logtest.Buffer)), start("fra", "127.0.0.2", version.Newest, log)
 	sites := site.Open(fra)
 	t.Cleanup(func() { _ = sites.Close() })
-	return nyc, fra, sites, log
+	return nyc, sites.At("nyc").KV(""), log
 }
 
 func TestNoCallReachesASiteBelowTheOldestVersion(t *testing.T) {

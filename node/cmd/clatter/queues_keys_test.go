@@ -8,8 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/version"
-	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -103,18 +101,5 @@ func TestAQueueThatOnlyAPausedKeyHasCreatedCanBeResumed(t *testing.T) {
 		require.NoError(p, m.queue.PauseKey(p.Context(), "acme", time.Hour))
 		m.queues(exitOK, "resume mail --key acme")
 		require.Zero(p, m.keyStats("acme"))
-	})
-}
-
-func TestCommandsOnKeysNameTheVersionThatTheyNeed(t *testing.T) {
-	onPlatform(t, func(p *platform) {
-		p.buildLevel = version.KeyLimits - 1
-		m := mailRigOn(p, p.ready(p.deploy(1, node.Config{})...)[0])
-		m.submit("hello", workqueue.FairKey("acme"))
-
-		for _, line := range []string{"keys mail", "show mail --key acme", "pause mail --key acme", "set mail --rate-per-key 1/s"} {
-			require.Contains(p, p.run(strings.Fields("queues "+line+" --addr "+m.pod.Addr())...).stderr, "version 9 is required", line)
-		}
-		m.queues(exitOK, "show mail")
 	})
 }

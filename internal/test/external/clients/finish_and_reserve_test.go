@@ -18,9 +18,6 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// unknownFinish is what an agent of the previous release answers to a ReserveTask with a finish.
-const unknownFinish = `{"code":"invalid_argument","message":"unmarshal message: proto: (line 1:99): unknown field \"finish\""}`
-
 // worksOnThree prints whether each attempt is its task's last, and closes its client in the third.
 var worksOnThree = map[string]string{
 	"py": `
@@ -94,10 +91,6 @@ func TestAWorkerFinishesAndReservesInOneCallAndLosesNoFinish(t *testing.T) {
 		"served": {
 			func(x exchange, agent http.Handler) { agent.ServeHTTP(x.w, x.r) },
 			"reserve both both finish",
-		},
-		"previous release": {
-			func(x exchange, _ http.Handler) { http.Error(x.w, unknownFinish, http.StatusBadRequest) },
-			"reserve both finish reserve finish reserve finish",
 		},
 		"too many waits": {
 			func(x exchange, _ http.Handler) { x.refuse("caller-limit") },

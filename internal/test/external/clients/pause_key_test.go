@@ -1,15 +1,7 @@
 package clients
 
 import (
-	"bytes"
-	"errors"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -107,48 +99,5 @@ await client.work('q', (task) => {
 				require.Regexp(t, "^"+user+` needs a number of \w*seconds, not `+given+"$", next())
 			}
 		}
-	})
-}
-
-// withoutKeyPauses makes an agent act like one of the previous release, through a proxy that renames the newer fields.
-func withoutKeyPauses(t *testing.T, a agent) agent {
-	t.Helper()
-	rename := strings.NewReplacer("pauseKeyMs", "pauseKeyMs2", "retryAfterMs", "retryAfterMs2")
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: a.API})
-	proxy.ModifyResponse = func(r *http.Response) error {
-		body, err := io.ReadAll(r.Body)
-		err = errors.Join(err, r.Body.Close())
-		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("submittedUnixMs"), []byte("somethingUnused"))))
-		return err
-	}
-
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // the agent refuses a part of one
-		renamed := rename.Replace(string(body))
-		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(renamed)), int64(len(renamed))
-		r.Header.Set("Authorization", "Bearer "+token) // an agent needs one behind a proxy
-		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	a.API = server.Listener.Addr().String()
-	return a
-}
-
-func TestAnAttemptEndsAlthoughItsAgentCannotPauseKeys(t *testing.T) {
-	inEachLanguage(t, func(t *testing.T, l language) {
-		ctx, a := limited(t), startAgent(t, "--api-token-file", tokenFile(t))
-		q, err := workqueue.Open[string](join(t, a), "q", workqueue.Config{})
-		require.NoError(t, err)
-		p, next := l.script(t, withoutKeyPauses(t, a), throttled[l.name])
-
-		for payload, state := range map[string]string{"429": "dead", "forever": "done"} {
-			id, err := q.Submit(ctx, payload, workqueue.FairKey("a"), workqueue.MaxAttempts(1))
-			require.NoError(t, err)
-			require.Regexp(t, "^(None|undefined)$", next())
-			result, err := q.Wait(ctx, id)
-			require.NoError(t, err)
-			require.Equal(t, state, result.State)
-		}
-		require.Contains(t, p.Stderr.String(), "upgrade the agent")
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -39,10 +38,7 @@ func useKeyLimits(name string) program {
 		return func(ctx context.Context, c *call) error {
 			k := limitedKey{c, q}
 			limits := workqueue.Overrides{MaxReadyPerKey: 1, RatePerKey: workqueue.Rate{Starts: 1, Per: 24 * time.Hour}}
-			switch err := q.OverrideKey(ctx, c.id, limits); {
-			case errors.Is(err, consensus.ErrVersion): // as the manual says, until the cluster is finalized
-				return nil
-			case err != nil:
+			if err := q.OverrideKey(ctx, c.id, limits); err != nil {
 				return err
 			}
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -30,15 +29,7 @@ func useOrderedRedrives(name string) program {
 		}
 		work(p, q, 1, func(context.Context, *workqueue.Task[string]) error { return workqueue.Dead(errors.New("bad address")) })
 
-		return func(ctx context.Context, c *call) error {
-			switch _, err := q.KeyStats(ctx, c.id); {
-			case errors.Is(err, consensus.ErrVersion): // the order is kept from the same version on
-				return nil
-			case err != nil:
-				return err
-			}
-			return redriveBeforeLaterTask(ctx, c, q)
-		}, nil
+		return func(ctx context.Context, c *call) error { return redriveBeforeLaterTask(ctx, c, q) }, nil
 	}
 }
 

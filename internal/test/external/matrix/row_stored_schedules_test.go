@@ -2,12 +2,10 @@ package matrix
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -50,9 +48,6 @@ func useStoredSchedules(name string) program {
 		return func(ctx context.Context, _ *call) error {
 			if !stored.Load() { // a process that starts later does not store it again
 				err := q.PutCron(ctx, "digest", workqueue.Every(every), name, workqueue.RunAll, workqueue.OrderKey("digest"), workqueue.FairKey("a"))
-				if _, ok := errors.AsType[*consensus.VersionError](err); ok {
-					return nil // until the upgrade is finalized
-				}
 				if err != nil {
 					return err
 				}

@@ -147,9 +147,6 @@ func (d *dataset) postponement() time.Duration {
 	return time.Since(d.Filled)
 }
 
-// newestFields are the fields of a queue's statistics and settings that the previous release lacks after a rollback.
-var newestFields = []string{"Blocked", "KeptFor", "MaxAttempts", "Timeout", "Throttled", "RatePerKey", "MaxReadyPerKey"}
-
 // derivedTimes are the fields that a node computes at each read. All other times are stored, and compared exactly.
 var derivedTimes = []string{"NextAttempt", "Until", "PausedUntil"}
 
@@ -160,9 +157,6 @@ func expectSuperset(what string, was, now any, postponed time.Duration) {
 	case map[string]any:
 		now, _ := now.(map[string]any)
 		for field := range was {
-			if _, has := now[field]; !has && slices.Contains(newestFields, field) {
-				continue
-			}
 			expectSuperset(what+"."+field, was[field], now[field], postponed)
 		}
 	case []any:
