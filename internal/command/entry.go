@@ -448,7 +448,7 @@ func (m *OnceKey) Fields(k *codec.Coder) { k.String(&m.Key); k.Bytes(&m.Digest) 
 // These suffixes mark the once keys that the API derives from request IDs, whose results are stored apart
 // from the others. From the version that knows a suffix on, it is not part of the key.
 const (
-	// RequestSuffix marks a random ID, from version 5 on.
+	// RequestSuffix marks a random ID, from version 5 on. Build levels up to 9 send it.
 	RequestSuffix = "/clatter.request"
 
 	// AutomaticSuffix marks an ID that a client has generated only for its own retries, from

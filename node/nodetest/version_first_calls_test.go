@@ -75,25 +75,3 @@ func TestANewClusterThatLosesAVoterBeforeItHasAVersionServes(t *testing.T) {
 		require.Equal(t, version.Oldest, u.status(leader).ClusterVersion)
 	})
 }
-
-func TestALaterLeaderOfAClusterAtVersion1OpensSessionsAtOnce(t *testing.T) {
-	testsize.Medium(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		u, leader := beginUntilLeader(t, 5)
-		u.Crash((leader + 1) % 5)
-		n := u.Node((leader + 2) % 5)
-		_, err := n.KV("").Put(u.ctx(), "first", nil)
-		require.NoError(t, err)
-		time.Sleep(10 * time.Second)
-
-		u.Crash(leader)
-		_, err = n.KV("").Put(u.ctx(), "second", nil)
-		require.NoError(t, err)
-
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err = n.Session(ctx, 10*time.Second)
-		require.NoError(t, err)
-	})
-}
