@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"errors"
 	"strconv"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -32,4 +33,13 @@ func DeniedIn(r *command.Result) *consensus.DeniedError {
 		return nil
 	}
 	return ParseDenied(string(r.Body))
+}
+
+// AfterEffect returns the error of a step that follows one with an effect. A denial keeps only its text, because
+// ErrDenied promises that the whole call has done nothing.
+func AfterEffect(err error) error {
+	if errors.Is(err, consensus.ErrDenied) {
+		return errors.New(err.Error())
+	}
+	return err
 }

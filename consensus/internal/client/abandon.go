@@ -65,7 +65,7 @@ func (c *Client) settleAbandoned(l link, r *protocol.Reply, now time.Duration) {
 		return
 	}
 	if first := k.origin(); first.signer != nil && first.late == nil {
-		first.late = new(r.Result)
+		first.late = new(first.orDenial(r.Result))
 		first.signer.Answered(r.Result)
 	}
 }
