@@ -20,7 +20,8 @@ import (
 // a little less than half of Bounds.ErasureSeconds, which leaves an eighth of that for the work on the files.
 //
 // A round sets no alarm, because an idle leader would then write an entry every second. It runs with the first
-// entry after its time, and the leader sees to it that there is one.
+// entry after its time, and the leader sees to it that there is one. From version.QuietWatches on, a round that
+// has many events to drop is a backlog, and ends with a later entry.
 
 // leastRoundGap is the cluster time that must pass between two rounds, unless the interval is short. Real
 // time leaps when a wall clock does, and that must not drop what watchers and followers are about to read.
@@ -28,11 +29,12 @@ const leastRoundGap = 600 * second
 
 // erasure is the state of the rounds. It has durations and no times, because a restore replaces real time.
 type erasure struct {
-	waited uint64 // real time since the last round
-	ran    uint64 // cluster time since the last round
+	waited   uint64 // real time since the last round began
+	ran      uint64 // cluster time since then
+	underWay bool   // that round has more events to drop
 
-	rev             command.Rev // at the last round
-	index, previous uint64      // of the entries of the last two rounds; 0 for none
+	rev             command.Rev // at the last round that has ended
+	index, previous uint64      // of the entries that ended the last two rounds; 0 for none
 }
 
 // Fields codes the rounds for a snapshot.
@@ -42,6 +44,9 @@ func (e *erasure) Fields(k *codec.Coder) {
 	k.Uint64((*uint64)(&e.rev))
 	k.Uint64(&e.index)
 	k.Uint64(&e.previous)
+	if k.Has(version.QuietWatches) {
+		k.Bool(&e.underWay)
+	}
 }
 
 // Erasure says what a replica has to remove from its files.
@@ -70,7 +75,7 @@ func (m *Machine) Erasure() Erasure {
 	}
 }
 
-// eraseIfDue counts the time since the last entry, and runs a round if one is due. It precedes the commands of
+// eraseIfDue counts the time since the last entry, and begins or continues a round. It precedes the commands of
 // an entry. outage is the real time that passed while the cluster clock stood still.
 func (m *Machine) eraseIfDue(a *apply, outage uint64) {
 	if m.ClusterVersion < version.Erasure {
@@ -80,27 +85,42 @@ func (m *Machine) eraseIfDue(a *apply, outage uint64) {
 	e.ran = table.Later(e.ran, passed)
 	e.waited = table.Later(e.waited, table.Later(passed, outage))
 	interval := uint64(m.Erasure().Interval())
-	if e.waited < interval || e.ran < min(interval/2, leastRoundGap) {
+	if !e.underWay && e.waited >= interval && e.ran >= min(interval/2, leastRoundGap) {
+		// Everything so far happened before the outage, so that counts toward the next round.
+		e.waited, e.ran, e.underWay = outage, 0, true
+	}
+	if !e.underWay {
 		return
 	}
 
-	m.history.erase(a, e.rev, &m.keys)
-	m.onceKeys.DropExpired(&a.Step)
-
-	// Everything so far happened before the outage, so that counts toward the next round.
-	*e = erasure{waited: outage, rev: m.LastRev, index: a.Index, previous: e.index}
+	if finished := m.history.erase(a, e.rev, &m.keys); finished {
+		m.onceKeys.DropExpired(&a.Step)
+		e.rev, e.index, e.previous, e.underWay = m.LastRev, a.Index, e.index, false
+	}
 }
 
-// erase drops the events up to rev, and the names of deleted keys from their summary.
-func (h *history) erase(a *apply, rev command.Rev, live *keys) {
-	// A history of the default size is always summarised, so that the cursors of quiet prefixes stay valid.
-	if n := uint64(len(h.kept()) - len(h.after(rev))); n > defaultBounds.Events {
-		h.skipSummary(a, n)
+// erase drops the events up to rev, and then the names of deleted keys from their summary. The events go into that
+// summary, so that the cursors of quiet prefixes stay valid. That takes time, so one call drops at most as many as a
+// history of the default size has.
+func (h *history) erase(a *apply, rev command.Rev, live *keys) (finished bool) {
+	most := defaultBounds.Events
+	if a.ClusterVersion < version.QuietWatches {
+		if n := h.countUpTo(rev); n > most {
+			h.skipSummary(a, n)
+		}
+		most = h.countUpTo(rev)
 	}
-	for len(h.kept()) > 0 && h.kept()[0].Rev <= rev {
+
+	n := h.countUpTo(rev)
+	for range min(n, most) {
 		h.forgetOldest()
 	}
+	if n > most {
+		return false
+	}
+
 	h.trimmed.keys.Blur(rev, live.hasPrefix)
+	return true
 }
 
 // hasPrefix reports whether any key begins with prefix.

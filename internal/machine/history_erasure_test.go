@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 	"time"
 
@@ -147,4 +148,44 @@ func TestTheUpgradeRaisesOnlyTheDefaultLimitOfSchedules(t *testing.T) {
 		c.do(0, command.OpVersion, &command.SetVersion{To: version.StoredSchedules})
 		require.Equal(t, want, c.m.limit.Crons)
 	}
+}
+
+// newErasingLongHistory returns a cluster whose next round has 25,000 events to drop, and a cursor from before them.
+func newErasingLongHistory(t *testing.T, clusterVersion uint64) (erasing, command.Rev) {
+	t.Helper()
+	c := erasing{newBulk(t, command.Bounds{Events: 100_000})}
+	c.do(0, command.OpVersion, &command.SetVersion{To: clusterVersion})
+	cursor := c.write(command.KeyPut, "config/a", "v")
+	for i := range 25_000 {
+		c.write(command.KeyPut, fmt.Sprint("jobs/", i%100), "v")
+	}
+	c.writeAndDelete()
+	c.pass(erasureDay)
+	return c, cursor
+}
+
+func TestErasureOfALongHistoryKeepsQuietCursors(t *testing.T) {
+	c, cursor := newErasingLongHistory(t, version.QuietWatches)
+	before := c.m.Erasure().Snapshot
+	c.pass(18 * time.Hour)
+
+	// The leader goes on at once, and the replicas save no snapshot that still has the events.
+	for range 2 {
+		due, some := c.m.NextDue()
+		require.True(t, some && due <= c.m.Clock())
+		require.Equal(t, before, c.m.Erasure().Snapshot)
+		require.NoError(t, c.m.Restore(c.m.Encode()))
+		c.pass(time.Millisecond)
+	}
+	require.Equal(t, c.m.Applied(), c.m.Erasure().Snapshot)
+	require.False(t, c.holdsPrivateData())
+	require.Equal(t, command.OK, c.resume("config/", cursor))
+	require.Equal(t, command.Compacted, c.resume("jobs/", cursor))
+}
+
+func TestErasureOfALongHistoryKeepsItsRuleAtVersion9(t *testing.T) {
+	c, cursor := newErasingLongHistory(t, version.QuietWatches-1)
+	c.pass(18 * time.Hour)
+	require.False(t, c.holdsPrivateData())
+	require.Equal(t, command.Compacted, c.resume("config/", cursor))
 }
