@@ -9,8 +9,6 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/seam/primitive"
-	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -20,8 +18,8 @@ import (
 // It reads all stored responses, a page at a time. A request that is being served may store its response afterwards,
 // so refuse the caller's requests first. After an error, call it again.
 //
-// It needs cluster version 9, and does not find the responses that were stored before that version; they stay until
-// they expire. An empty caller is [consensus.ErrInvalid].
+// It does not find the responses that were stored before cluster version 9; they stay until they expire. An empty
+// caller is [consensus.ErrInvalid].
 func Forget(ctx context.Context, c Client, caller string, opts ...Option) (int, error) {
 	deleted, err := forget(ctx, c, callerTag(caller), opts)
 	if err != nil {
@@ -39,11 +37,6 @@ func forget(ctx context.Context, c Client, tag []byte, opts []Option) (deleted i
 		return 0, fmt.Errorf("%w: the client is nil or the caller is empty", consensus.ErrInvalid)
 	}
 	store := c.KV(Prefix + o.prefix + requestKeys)
-	if keeper := primitive.Keys.Keeper(store); keeper != nil { // otherwise ScanPage fails
-		if err := keeper.RequireVersion(ctx, version.Erasure); err != nil {
-			return 0, err
-		}
-	}
 
 	for page := (kv.Page{More: true}); page.More; {
 		if page, err = store.ScanPage(ctx, page.Next); err != nil {

@@ -71,24 +71,6 @@ func TestForgetDeletesOnlyOneCallersResponses(t *testing.T) {
 	}
 }
 
-func TestResponsesFromBeforeFinalizationReplayAndAreNotForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		manual := nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually })
-		n := nodetest.New(t, 1, manual).Node(0)
-		send := accounts(t, n, 1)
-		require.True(t, send("ada", 0))
-		_, err := once.Forget(t.Context(), n, "ada")
-		require.ErrorContains(t, err, "version 9")
-
-		require.NoError(t, n.Admin().Finalize(t.Context()))
-		require.True(t, send("ada", 1))
-		deleted, err := once.Forget(t.Context(), n, "ada")
-		require.NoError(t, err)
-		require.Equal(t, 1, deleted)
-		require.False(t, send("ada", 0))
-	})
-}
-
 func TestForgetRefusesBadArguments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)

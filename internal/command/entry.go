@@ -465,6 +465,9 @@ const (
 // that counted it down.
 const LatchPrefix = "clatter.barrier/latch/"
 
+// OncePrefix begins the keys in which package once stores its results, and the names of its locks.
+const OncePrefix = "clatter.once/"
+
 // maxDigest is the length of a SHA-256, in bytes.
 const maxDigest = 32
 

@@ -13,9 +13,6 @@ import (
 // SagaPrefix begins the keys and the queues of package saga.
 const SagaPrefix = "clatter.saga/"
 
-// oncePrefix begins the keys in which package once stores its results.
-const oncePrefix = "clatter.once/"
-
 // ExpiryHorizon is the time within which a record must expire for [Occupancy] to count it as expiring.
 const ExpiryHorizon = time.Hour
 
@@ -101,7 +98,7 @@ func (m *Machine) AddKeyOccupancy(o *Occupancy, from string) (next string) {
 		if r.Due != 0 {
 			o.addExpiring(&o.Expiring, size, time.Duration(min(r.Left(m.clock, m.now()), math.MaxInt64)))
 		}
-		if strings.HasPrefix(r.Key, oncePrefix) {
+		if strings.HasPrefix(r.Key, command.OncePrefix) {
 			o.OnceResults += size
 		}
 
