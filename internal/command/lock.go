@@ -1,6 +1,9 @@
 package command
 
-import "github.com/clatter-go/clatter/internal/codec"
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // Space separates names of different kinds: a lock and an election may share one.
 type Space uint8
@@ -192,6 +195,9 @@ type Revoke struct {
 	Grace  uint64 // ns
 	Unsafe bool   // frees at once, whatever the holder believes
 	Reason string
+
+	// Holds, unless it is empty, spares all other holds, such as readers with the same token. It needs version.NamedHolds.
+	Holds []HoldRef
 }
 
 // DelayOnly is a token that no hold has. From cluster version 5 on, an unsafe [Revoke] with it ends the
@@ -205,6 +211,9 @@ func (m *Revoke) Fields(k *codec.Coder) {
 	k.Uint64(&m.Grace)
 	k.Bool(&m.Unsafe)
 	k.String(&m.Reason)
+	if k.Has(version.NamedHolds) && (k.Reading || len(m.Holds) > 0) {
+		codec.List(k, &m.Holds)
+	}
 }
 
 // Transfer puts the first candidate of Node before all others and ends the hold of the

@@ -109,10 +109,10 @@ var verbs = map[string]func(s *script, a args) (command.Op, command.Message){
 	"downgrade": func(_ *script, a args) (command.Op, command.Message) {
 		return command.OpDowngrade, &command.Downgrade{Name: a.word(0), Target: a.number(a.word(1)), Token: command.Token(a.number(a.word(2)))}
 	},
-	"revoke": func(_ *script, a args) (command.Op, command.Message) {
+	"revoke": func(s *script, a args) (command.Op, command.Message) {
 		return command.OpRevoke, &command.Revoke{
 			Space: a.space(), Name: a.word(0), Token: command.Token(a.number(a.option("token", "0"))),
-			Grace: a.duration("grace"), Unsafe: a.has("unsafe"), Reason: a.option("because", ""),
+			Grace: a.duration("grace"), Unsafe: a.has("unsafe"), Reason: a.option("because", ""), Holds: s.namedHolds(a),
 		}
 	},
 	"transfer": func(_ *script, a args) (command.Op, command.Message) {

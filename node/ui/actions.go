@@ -94,9 +94,9 @@ type arguments struct {
 	Signal string `json:"signal"`
 
 	// What the user saw, so that the action hits nothing else.
-	Tokens []string      `json:"tokens"` // of a lock's holders
-	Runs   []string      `json:"runs"`
-	Tasks  taskSelection `json:"tasks"`
+	Holds []string      `json:"holds"` // see lockRow
+	Runs  []string      `json:"runs"`
+	Tasks taskSelection `json:"tasks"`
 
 	inspect.Limits
 }

@@ -45,8 +45,8 @@ func TestARevocationMustNameItsHolder(t *testing.T) {
 		require.NoError(t, err)
 		c := newClient(t, n, Config{Authorize: AllowAll})
 
-		for _, tokens := range []string{`[]`, `["0"]`, `["x"]`} {
-			require.Equal(t, http.StatusBadRequest, c.post("lock.revoke", `{"name":"billing","tokens":`+tokens+`}`).Code, tokens)
+		for _, holds := range []string{`[]`, `["1"]`, `["x/1"]`, `["1/1/1"]`} {
+			require.Equal(t, http.StatusBadRequest, c.post("lock.revoke", `{"name":"billing","holds":`+holds+`}`).Code, holds)
 		}
 		require.NoError(t, held.Unlock(t.Context()))
 	})

@@ -142,16 +142,10 @@ func (l *Table) Revoke(a *table.Step, c *command.Revoke) command.Result {
 	}
 	l.purge(a, c.Space, c.Name)
 	k := l.lookup(c.Space, c.Name)
-	var holds []*request
-	if k != nil {
-		for h := k.holder; h != nil; h = h.next {
-			if !h.session.Ended && (c.Token == 0 || h.token == c.Token) {
-				holds = append(holds, h.whole())
-			}
-		}
-	}
+	holds := k.revoked(c)
 	fifth := a.ClusterVersion >= version.Fifth
-	endsDelay := c.Unsafe && k != nil && k.delay() != nil && (c.Token == 0 || fifth && c.Token == command.DelayOnly)
+	wholeName := c.Token == 0 && len(c.Holds) == 0
+	endsDelay := c.Unsafe && k != nil && k.delay() != nil && (wholeName || fifth && c.Token == command.DelayOnly)
 	if len(holds) == 0 {
 		if endsDelay && a.ClusterVersion >= version.Fourth {
 			l.endDelay(a, k, 1<<64-1)
@@ -176,6 +170,25 @@ func (l *Table) Revoke(a *table.Step, c *command.Revoke) command.Result {
 		l.endDelay(a, k, 1<<64-1)
 	}
 	return command.Result{Token: k.last, N: uint64(len(holds))}
+}
+
+// revoked returns the holds that c is for. k may be nil.
+func (k *lock) revoked(c *command.Revoke) (holds []*request) {
+	if k == nil {
+		return nil
+	}
+	named := map[command.HoldRef]bool{}
+	for _, ref := range c.Holds {
+		named[ref] = true
+	}
+
+	for h := k.holder; h != nil; h = h.next {
+		meant := (c.Token == 0 || h.token == c.Token) && (len(named) == 0 || named[h.ref()])
+		if meant && !h.session.Ended {
+			holds = append(holds, h.whole())
+		}
+	}
+	return holds
 }
 
 // demand revokes one hold. One that is ending already is freed earlier by force alone.

@@ -7,15 +7,16 @@ import {waitGraph} from '../waitgraph.js';
 import {actionColumn, badge, card, mono, muted, nodeChip, pager, search, table, tabs} from '../widgets.js';
 
 /**
- * revoke names the holders by their token, so that it cannot hit a later one. All readers have the same token.
+ * revoke names the holds that the page has loaded, so that it cannot hit a later one.
  * @param {Object} l a lock
  */
-export function revoke({name, holding, holders}) {
+export function revoke({name, holding, holders, holds}) {
   if (!holding || isHiddenLock(name)) return null;
   const names = holders.slice(0, 3).map(o => h('div', nodeChip(o.node), ' ', muted(clip(o.label ?? '', 200))));
-  return action('Revoke', 'lock.revoke', {name, tokens: holders.map(o => o.token)}, {
+  const readers = holds.length < holding ? `Each of the first ${count(holds.length)} readers` : 'Each reader';
+  return action('Revoke', 'lock.revoke', {name, holds}, {
     danger: true, reason: true, title: `Revoke ${name}?`,
-    text: `${holders[0].reading ? 'Each reader' : 'This holder'} is asked to release the lock, and its context ends a second later. ` +
+    text: `${holders[0].reading ? readers : 'This holder'} is asked to release the lock, and its context ends a second later. ` +
       'The lock passes on when it is released or its lease ends.',
     details: [['Held by', [names, holding > 3 && muted(`+${count(holding - 3)}`)]]],
   });
