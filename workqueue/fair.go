@@ -5,12 +5,13 @@ package workqueue
 // a key count as one group. [Config] can limit the concurrency, the rate and the backlog of each key, and
 // [Queue.OverrideKey], [Queue.PauseKey] and [Queue.DeleteKey] act on one.
 //
-// Each priority and each hard [Affinity] has its own round, so a start in one costs a key no turn in another. A key
-// uses its turn when a node claims its task. If the node hands the task back unstarted, for example because the
-// assignment was lost in a change of leader, the key waits for the next round. A task that has lost its worker goes
-// out of turn.
+// Each priority has its own round. A key uses its turn when a node claims its task, for all its tasks that this node
+// could run, so more sets of labels earn it no more turns. If the node hands the task back unstarted, for example
+// because the assignment was lost in a change of leader, the key waits for the next round. A task that has lost its
+// worker goes out of turn.
 //
-// Those limits do not apply to tasks without a key, and a key at its limit delays no other. All keys share MaxReady.
+// Those limits do not apply to tasks without a key, and a key at its limit delays no other. One key gets at most four
+// fifths of the default MaxReady and of the cluster's memory for tasks. A MaxReady that you set is shared by all keys.
 //
 // Durable queues only.
 func FairKey(key string) TaskOption {

@@ -1,0 +1,55 @@
+package machine
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// startOne has a worker with these labels run one task of "q", and returns its payload.
+func (r *timedRig) startOne(labels ...string) string {
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1, Labels: labels})
+	var claims command.Assignment
+	res := r.m.Query(&command.Query{Kind: command.QueryClaims, Name: "q", Session: r.session})
+	require.NoError(r.t, command.Decode(res.Body, &claims))
+
+	x := taskOf(r.t, r.m, claims.Tasks[0].ID)
+	r.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: x.ID, Claim: x.Claim, How: command.EndDone}}})
+	return string(x.Payload)
+}
+
+func TestTurnsDoNotGrowWithTheSetsOfLabels(t *testing.T) {
+	labels := []string{"c1", "c2", "c3"}
+	for v, want := range map[uint64]int{version.SharedTurns - 1: 3, version.SharedTurns: 6} {
+		for _, key := range []string{"a", ""} {
+			r := newTimedRig(t, v)
+			for i := range 12 {
+				r.submit("q", command.TaskSpec{FairKey: key, Needs: labels[i%3:][:1]})
+				r.submit("q", command.TaskSpec{FairKey: "b", Needs: labels[:1], Payload: []byte("b")})
+			}
+
+			starts := ""
+			for range 12 {
+				starts += r.startOne(labels...)
+			}
+			require.Len(t, starts, want, "version %d, key %q", v, key)
+		}
+	}
+}
+
+// The price of the rule: a start on a special worker also uses the key's turn for its tasks without labels.
+func TestTurnsOfASpecialWorkerCountForPlainTasks(t *testing.T) {
+	for v, want := range map[uint64]string{version.SharedTurns - 1: "a", version.SharedTurns: "b"} {
+		r := newTimedRig(t, v)
+		r.submit("q", command.TaskSpec{FairKey: "a", Needs: []string{"gpu"}, Payload: []byte("gpu")})
+		for _, key := range []string{"a", "b"} {
+			r.submit("q", command.TaskSpec{FairKey: key, Payload: []byte(key)})
+		}
+		require.Equal(t, "gpu", r.startOne("gpu"))
+		require.Equal(t, want, r.startOne())
+	}
+}
