@@ -80,9 +80,10 @@ func (q *queue) ResumeKey(ctx context.Context, key string) error {
 
 // DeleteKey removes all that a durable queue has of one [FairKey]: its stored schedules, its tasks in every state with
 // their results and unique keys, its override and its pause. Unfinished tasks are cancelled first, so tasks that wait
-// for them are dead. It returns when the handlers of the key's running tasks have returned.
+// for them are dead. It returns when the handlers of the key's running tasks have returned, and also removes what
+// they have submitted under the key meanwhile.
 //
-// It does not block later submits, and leaves their tasks alone, so stop the key's producers first. It works in
+// It does not block submits, and may leave the tasks of other producers, so stop those first. It works in
 // parts; after an error, call it again. The rest of the key's tasks do not start for 30 s after a part.
 //
 // The deleted bytes leave the replicas' files within the limit node.LimitErasureSeconds.

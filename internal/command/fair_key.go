@@ -100,7 +100,7 @@ func (m *ControlKey) Problem() string {
 
 // KeyDeletion says how far the deletion of a fair key has come. It is complete if nothing is left or stopping.
 type KeyDeletion struct {
-	UpTo     TaskID // later tasks are not deleted, so that the deletion ends however fast they arrive
+	UpTo     TaskID // later tasks are not deleted, so that the deletion ends however fast they arrive; 0 if not fixed yet
 	Left     bool   // the next part can go on at once
 	Stopping uint64 // cancelled tasks whose handlers have not returned
 }

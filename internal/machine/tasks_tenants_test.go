@@ -53,3 +53,54 @@ func TestTurnsOfASpecialWorkerCountForPlainTasks(t *testing.T) {
 		require.Equal(t, want, r.startOne())
 	}
 }
+
+func (r *timedRig) deleteKeyPart(key string, upTo command.TaskID) (a command.KeyDeletion) {
+	res := r.controlKey(key, command.ControlKey{Action: command.KeyActionDelete, UpTo: upTo})
+	require.NoError(r.t, command.Decode(res.Body, &a))
+	return a
+}
+
+// The price of the rule: a task that another producer submits while a handler is stopping is deleted too.
+func TestKeyDeletionIncludesTheSuccessorOfACancelledHandler(t *testing.T) {
+	for v, want := range map[uint64]string{version.WholeKeyDeletion - 1: "running", version.WholeKeyDeletion: "forgotten"} {
+		r := newTimedRig(t, v)
+		id := r.submitKeyed("a", 1)[0]
+		r.do(command.OpWant, &command.Want{Queue: "q", N: 2})
+		part := r.deleteKeyPart("a", 0)
+		require.EqualValues(t, 1, part.Stopping)
+
+		successor := r.submitKeyed("a", 1)[0]
+		r.end(id, command.End{How: command.EndDone})
+		part = r.deleteKeyPart("a", part.UpTo)
+		require.False(t, part.Left || part.Stopping > 0)
+		require.Equal(t, []string{"forgotten", want}, r.states(id, successor))
+	}
+}
+
+func TestKeyDeletionEndsBesideAFasterProducer(t *testing.T) {
+	r := newTimedRig(t, version.WholeKeyDeletion)
+	r.do(command.OpBounds, &command.Bounds{Slice: 1})
+	running := r.submitKeyed("a", 5)[0]
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
+	part := r.deleteKeyPart("a", 0)
+	r.end(running, command.End{How: command.EndDone})
+	for parts := 0; part.Left || part.Stopping > 0; parts++ {
+		require.Less(t, parts, 10)
+		r.submitKeyed("a", 5)
+		part = r.deleteKeyPart("a", part.UpTo)
+	}
+	require.Equal(t, "ready", r.state(r.submitKeyed("a", 1)[0]), "the key is open again")
+}
+
+func TestKeyDeletionStartsOverAfterALongInterruption(t *testing.T) {
+	r := newTimedRig(t, version.WholeKeyDeletion)
+	r.do(command.OpBounds, &command.Bounds{Slice: 1})
+	last := r.submitKeyed("a", 3)[2]
+	part := r.deleteKeyPart("a", 0)
+
+	r.pass(time.Minute)
+	r.finish(last, command.End{How: command.EndDone})
+	successor := r.submitKeyed("a", 1)[0]
+	r.deleteKeyPart("a", part.UpTo)
+	require.Equal(t, "forgotten", r.state(successor))
+}

@@ -180,6 +180,14 @@ func (c *Account) HoldForDeletion(until, now uint64) {
 	s.review(now)
 }
 
+// HeldForDeletion reports whether HoldForDeletion is in force. c may be nil.
+func (c *Account) HeldForDeletion(now uint64) bool {
+	return c != nil && c.throttle != nil && c.throttle.erasing > now
+}
+
+// Busy reports whether a worker has a task of the key. c may be nil.
+func (c *Account) Busy() bool { return c != nil && c.running > 0 }
+
 // Reset removes all that is stored of the key.
 func (c *Account) Reset(now uint64) {
 	s := c.change()

@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 const textKeyDeleted = "its fair key was deleted"
@@ -60,15 +61,29 @@ func (t *Table) controlKeyGrowth(m *command.ControlKey) (more uint64) {
 }
 
 // deleteKey does one part of a deletion. The schedules go first, so that no tick adds a task behind it.
+//
+// From version.WholeKeyDeletion on, no task of the key starts until the deletion is complete, and UpTo is fixed only
+// once no handler of the key runs. That includes all that the handlers have submitted, and still lets the deletion
+// end beside a producer.
 func (t *Table) deleteKey(a *table.Step, q *queue, m *command.ControlKey) command.KeyDeletion {
+	whole, upTo := a.ClusterVersion >= version.WholeKeyDeletion, m.UpTo
+	if c := q.keys().Find(m.Key); whole && (c.Busy() || !c.HeldForDeletion(a.Now())) {
+		upTo = 0
+	}
+
 	most := sweepSlices * t.limit.BatchSize()
-	answer := command.KeyDeletion{UpTo: m.UpTo, Left: t.removeKeySchedules(a, q, m.Key, most)}
+	answer := command.KeyDeletion{UpTo: upTo, Left: t.removeKeySchedules(a, q, m.Key, most)}
 	if !answer.Left {
-		answer.UpTo = cmp.Or(m.UpTo, command.TaskID(a.NewID()))
+		answer.UpTo = cmp.Or(upTo, command.TaskID(a.NewID()))
 		t.deleteKeyTasks(a, q.keys().Find(m.Key), most, &answer)
 	}
 
-	if c := t.openAccount(q, m.Key); answer.Left { // the rest must not start, least of all those that were released
+	c := t.openAccount(q, m.Key)
+	handlersLeft := whole && c.Busy()
+	if handlersLeft {
+		answer.UpTo = 0
+	}
+	if answer.Left || handlersLeft { // the rest must not start, least of all those that were released
 		c.HoldForDeletion(table.Later(a.Now(), sweepPatience), a.Now())
 	} else {
 		c.Reset(a.Now())
