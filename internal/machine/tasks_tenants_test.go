@@ -104,3 +104,32 @@ func TestKeyDeletionStartsOverAfterALongInterruption(t *testing.T) {
 	r.deleteKeyPart("a", part.UpTo)
 	require.Equal(t, "forgotten", r.state(successor))
 }
+
+// The price of the rule: a flood pushes out the results of other keys that are older than five minutes.
+func TestOldResultsGoBeforeRecentOnes(t *testing.T) {
+	for v, want := range map[uint64][]string{
+		version.OldResultsFirst - 1: {"done", "done", "forgotten", "forgotten"},
+		version.OldResultsFirst:     {"forgotten", "done", "forgotten", "done"},
+	} {
+		r := newTimedRig(t, v)
+		r.do(command.OpBounds, &command.Bounds{Finished: 4})
+		run := func(key string) command.TaskID { return r.ran("q", command.TaskSpec{FairKey: key}, command.EndDone) }
+		old := run("old")
+		r.pass(6 * time.Minute)
+		recent, first, second := run("recent"), run("job"), run("job")
+		run("job")
+		run("job")
+		require.Equal(t, want, r.states(old, recent, first, second))
+	}
+}
+
+func TestOldResultsOfTheLargestKeyGoBeforeThoseOfOthers(t *testing.T) {
+	r := newTimedRig(t, version.OldResultsFirst)
+	r.do(command.OpBounds, &command.Bounds{Finished: 4})
+	quiet := r.ran("q", command.TaskSpec{FairKey: "quiet"}, command.EndDone)
+	for range 10 {
+		r.pass(3 * time.Minute)
+		r.ran("q", command.TaskSpec{FairKey: "busy"}, command.EndDone)
+	}
+	require.Equal(t, "done", r.state(quiet))
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -117,16 +118,28 @@ func (q *queue) largestHolder(pool int, by fairkeys.Measure) fairkeys.Holder {
 	return q.keys().Largest(pool, by, q.shares[pool].size())
 }
 
-// victim returns the task that a limit drops from a pool of the queue, or nil if that is empty.
-func (t *Table) victim(q *queue, pool int, by fairkeys.Measure) *task {
-	switch h := q.largestHolder(pool, by); {
-	case !h.Large || !t.limitsKeys():
-		return t.unpacked(q.keptIn(pool).First)
-	case h.Key == "":
-		return t.unpacked(q.keyed.oldestUnkeyed[pool])
-	default:
-		return t.task(h.Oldest)
+// recentResult is how long a caller is expected to need for reading a result.
+const recentResult = 5 * 60 * second
+
+// victim returns the task that a limit drops from a pool of the queue, or nil if that is empty. From
+// version.OldResultsFirst on, even the largest holder keeps its recent results while the queue has old ones.
+func (t *Table) victim(a *table.Step, q *queue, pool int, by fairkeys.Measure) *task {
+	oldest := q.keptIn(pool).First
+	h := q.largestHolder(pool, by)
+	if !h.Large || !t.limitsKeys() {
+		return t.unpacked(oldest)
 	}
+
+	ofHolder := q.keyed.oldestUnkeyed[pool]
+	if h.Key != "" {
+		ofHolder = t.tasks.Find(h.Oldest)
+	}
+
+	recent := func(r taskstore.Ref) bool { return table.Later(t.peek(r).more.at, recentResult) > a.Now() }
+	if pool == resultPool && a.ClusterVersion >= version.OldResultsFirst && !recent(oldest) && recent(ofHolder) {
+		return t.unpacked(oldest)
+	}
+	return t.unpacked(ofHolder)
 }
 
 // ThrottleFields codes the pauses, overrides and rates of the fair keys. It follows the tasks and their turns.
