@@ -43,7 +43,8 @@ func (q *queue) OverrideKey(ctx context.Context, key string, o Overrides) error 
 }
 
 // PauseKey gives no task of one [FairKey] to any node for d, which must be positive. With math.MaxInt64 the pause
-// lasts until [Queue.ResumeKey]; only that call shortens a pause. The time also runs during an outage.
+// lasts until [Queue.ResumeKey]; only that call shortens a pause. The time also runs during an outage. During a pause
+// without an end, the key's dead tasks are kept beyond DeadRetention.
 //
 // As under [Queue.Pause], tasks can be submitted, deadlines keep running, and tasks that nodes have already claimed
 // still run. The key needs no task. PauseKey creates the queue if necessary.

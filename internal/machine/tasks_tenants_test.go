@@ -133,3 +133,39 @@ func TestOldResultsOfTheLargestKeyGoBeforeThoseOfOthers(t *testing.T) {
 	}
 	require.Equal(t, "done", r.state(quiet))
 }
+
+// The price of the rule: a key that stays paused keeps the memory and the payloads of its dead tasks.
+func TestPausedKeysKeepTheirDeadTasks(t *testing.T) {
+	const fortnight = 14 * 24 * time.Hour
+	for name, c := range map[string]struct {
+		from, to uint64
+		want     string
+	}{
+		"released": {version.PausedDeadTasks - 1, version.PausedDeadTasks - 1, "forgotten"},
+		"upgraded": {version.PausedDeadTasks - 1, version.PausedDeadTasks, "dead"},
+		"new":      {version.PausedDeadTasks, version.PausedDeadTasks, "dead"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTimedRig(t, c.from)
+			var ids []command.TaskID
+			for _, key := range []string{"paused", "", "other", "resting", "paused", "other"} {
+				ids = append(ids, r.ran("q", command.TaskSpec{FairKey: key}, command.EndDead))
+				r.pass(time.Minute)
+			}
+			r.pauseKey("paused", command.Indefinitely)
+			r.pauseKey("resting", 2*fortnight)
+			r.apply(command.Cmd{Op: command.OpVersion, Headroom: command.OperatorHeadroom}, &command.SetVersion{To: c.to})
+
+			restored := newTimedRig(t, c.to)
+			restored.restore(r)
+			require.NoError(t, restored.m.Check())
+
+			r.pass(fortnight - 90*time.Second)
+			require.Equal(t, []string{c.want, "forgotten", "forgotten", "forgotten", c.want, "dead"}, r.states(ids...))
+
+			r.controlKey("paused", command.ControlKey{Action: command.KeyActionResume})
+			r.pass(time.Second)
+			require.Equal(t, []string{"forgotten", "dead"}, r.states(ids[4:]...))
+		})
+	}
+}

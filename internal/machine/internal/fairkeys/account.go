@@ -39,6 +39,8 @@ type Queue interface {
 	Changed(c *Account)
 	// Assignable says that a key with ready tasks is not asleep.
 	Assignable()
+	// LettersChanged says that a pause may have changed OldestExpiring.
+	LettersChanged()
 	// Emptied says that the keys are dropped, and must not be used any more.
 	Emptied()
 }
@@ -52,6 +54,8 @@ type Keys struct {
 	held  [Pools]holdings
 
 	unfinished, expired Size // of all accounts
+
+	expiring table.Heap[byOldestLetter]
 
 	throttles map[string]*throttle
 	saved     table.MapBarrier // of throttles
@@ -80,6 +84,10 @@ type Account struct {
 	unfinishedWeight, expiredWeight uint64 // see Usage
 
 	unstarted, ready, running, dead uint32
+
+	oldestDeath uint64 // see SetOldestDeath
+	expiringAt  int32  // in Keys.expiring, if expires
+	expires     bool
 }
 
 // Find returns the account of a key, or nil. all may be nil.

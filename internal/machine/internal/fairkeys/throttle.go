@@ -111,7 +111,7 @@ func (s *throttle) review(now uint64) {
 	c.closeIfEmpty()
 }
 
-// setAsleep also tells the queue, because an override may have changed too.
+// setAsleep also tells the queue, because an override or a pause may have changed too.
 func (s *throttle) setAsleep(asleep bool) {
 	c := s.account
 	if s.asleep {
@@ -122,6 +122,9 @@ func (s *throttle) setAsleep(asleep bool) {
 	}
 	s.asleep = asleep
 
+	if c.fileLetters() {
+		c.keys.queue.LettersChanged()
+	}
 	if !c.idle() {
 		c.keys.queue.Changed(c)
 	}

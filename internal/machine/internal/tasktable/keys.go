@@ -17,6 +17,7 @@ type keyed struct {
 	table         *Table
 	queue         *queue
 	oldestUnkeyed [fairkeys.Pools]taskstore.Ref // of the finished tasks
+	expiring      taskstore.Ref                 // see nextToExpire
 }
 
 func (k *keyed) Settings() *command.QueueSettings { return &k.queue.settings }
@@ -53,6 +54,7 @@ func (x *task) account() *fairkeys.Account {
 func (t *Table) openAccount(q *queue, key string) *fairkeys.Account {
 	if q.keyed == nil {
 		q.keyed = &keyed{table: t, queue: q, oldestUnkeyed: [...]taskstore.Ref{resultPool: q.finished.First, letterPool: q.letters.First}}
+		q.keyed.expiring = q.letters.First
 		q.keyed.keys = t.fairKeys.NewKeys(q.keyed)
 	}
 	return q.keyed.keys.Open(key)
@@ -87,6 +89,10 @@ func (k *keyed) link(x *task) {
 
 // unlink undoes link for a task that is still in its queue's list.
 func (k *keyed) unlink(x *task) {
+	if k.expiring == x.Ref() {
+		k.expiring = 0
+	}
+
 	switch pool := x.pool(); {
 	case pool >= fairkeys.Pools:
 	case x.account() != nil:
@@ -171,6 +177,9 @@ func (t *Table) checkKeys() error {
 		all = append(all, q.keys())
 		if q.keyed.oldestUnkeyed != [...]taskstore.Ref{t.firstUnkeyed(q.finished.First), t.firstUnkeyed(q.letters.First)} {
 			return fmt.Errorf("tasks: the oldest finished task of %q without a key is not known", name)
+		}
+		if q.keyed.expiring != q.keyed.oldestExpiring() {
+			return fmt.Errorf("tasks: the dead task of %q that expires next is not known", name)
 		}
 	}
 
