@@ -169,3 +169,36 @@ func TestPausedKeysKeepTheirDeadTasks(t *testing.T) {
 		})
 	}
 }
+
+// The price of the rule: a purge of the ready tasks leaves those behind an order key or a pause.
+func TestReadyMeansTheSameInStatesFiltersAndCounts(t *testing.T) {
+	for v, c := range map[uint64]struct {
+		held           string
+		ready, waiting uint64
+	}{version.OneReadyState - 1: {"ready", 3, 0}, version.OneReadyState: {"waiting", 1, 2}} {
+		for state, want := range map[string]uint64{"ready": c.ready, "waiting": c.waiting} {
+			r := newTimedRig(t, v)
+			r.pauseKey("paused", time.Hour)
+			head := r.submit("q", command.TaskSpec{OrderKey: "o"})
+			blocked, throttled := r.submit("q", command.TaskSpec{OrderKey: "o"}), r.submitKeyed("paused", 1)[0]
+			require.Equal(t, []string{"ready", c.held, c.held}, r.states(head, blocked, throttled))
+			require.Equal(t, [2]uint64{1, 2}, [2]uint64{r.stats("q").Ready, r.stats("q").Waiting})
+
+			states, _ := command.TaskStates(state)
+			require.Equal(t, want, r.sweepAll(command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: states}}))
+		}
+	}
+}
+
+func TestWaitingSelectsThePackedTasksOfAPausedKey(t *testing.T) {
+	r := shareRig{newTimedRig(t, version.OneReadyState)}
+	r.pauseKey("paused", time.Hour)
+	for range 10_000 {
+		r.offer("q", "paused", 0)
+	}
+
+	ready, _ := command.TaskStates("ready")
+	waiting, _ := command.TaskStates("waiting")
+	require.Zero(t, r.sweepAll(command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: ready}}))
+	require.EqualValues(t, 10_000, r.sweepAll(command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: waiting}}))
+}

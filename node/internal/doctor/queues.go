@@ -40,7 +40,7 @@ func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 	for _, q := range queues {
 		if q.Undecodable > 0 || q.Oldest > longWait {
 			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
-			// Throttled tasks are listed as ready, but do not say why the others wait.
+			// At cluster version 9, throttled tasks are listed as ready, but do not say why the others wait.
 			page.Tasks = slices.DeleteFunc(page.Tasks, func(t inspect.Task) bool { return t.Throttled })
 			pooled := q.Running == 0 && q.Workers > 0 && len(hidden.Of(d.node.Queues()).PoolNodes(ctx, q.Name)) > 0
 			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks, pooled: pooled}

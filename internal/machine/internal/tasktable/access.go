@@ -61,6 +61,9 @@ func (t *Table) skim(r taskstore.Ref, step func(*task) taskstore.Ref, states uin
 	if states&command.ExpiredTasks != 0 {
 		states |= 1 << command.StateDead
 	}
+	if states&(1<<command.StateWaiting) != 0 { // see shownState
+		states |= 1<<command.StateReady | 1<<command.StateBlocked
+	}
 	t.walkInto(&taskCopy{skims: true, states: states}, r, step, yield)
 }
 

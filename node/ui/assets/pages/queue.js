@@ -85,7 +85,7 @@ async function loadTasks(q, params) {
   }
 
   // A list of a state that no task has would read the whole queue.
-  const listedAs = {scheduled: q.scheduled + q.retry, ready: q.ready + (q.blocked ?? 0) + (q.throttled ?? 0)};
+  const listedAs = {scheduled: q.scheduled + q.retry};
   const tasks = listedAs[filter.state] ?? q[filter.state];
   if (q.volatile || tasks === 0) return {filter};
   const request = {queue: q.name, state: statesOf(filter.state), after, order};
