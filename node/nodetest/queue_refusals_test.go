@@ -218,10 +218,10 @@ func TestRefusalNamesNoOtherTenant(t *testing.T) {
 		r, err := q.Reserve(t.Context(), time.Minute)
 		require.NoError(t, err)
 		require.NoError(t, r.Nack(t.Context(), workqueue.ErrDead))
+		submitNumber(t, q, workqueue.FairKey("ada@example.com")) // the dead task does not count
 
 		_, err = q.Submit(t.Context(), 0, workqueue.FairKey("bob"))
 		require.ErrorIs(t, err, workqueue.ErrFull)
-		require.ErrorContains(t, err, "dead tasks count too: find them with 'clatter doctor'")
 		require.NotContains(t, err.Error(), "ada@")
 	})
 }
