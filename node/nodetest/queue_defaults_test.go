@@ -100,7 +100,7 @@ func TestASagaOpensWithItsOwnLeaseAfterAnInspectorHasActed(t *testing.T) {
 	})
 }
 
-func TestDoctorAndErrorsTellOfDeadTasksAndOfACutRetention(t *testing.T) {
+func TestDoctorTellsOfDeadTasksAndOfACutRetention(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
@@ -113,11 +113,10 @@ func TestDoctorAndErrorsTellOfDeadTasksAndOfACutRetention(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		_, err := q.Submit(t.Context(), "more")
-		require.ErrorIs(t, err, workqueue.ErrFull)
-		require.ErrorContains(t, err, "clatter tasks redrive")
+		require.NoError(t, err, "dead tasks do not count against MaxReady")
 		require.InDelta(t, time.Minute, statsOfQueue(t, q).KeptFor, float64(time.Second))
 		findings := diagnosed(t, n)
-		require.Contains(t, findings, "is at 100% of its MaxReady")
+		require.Contains(t, findings, "dead tasks")
 		require.Contains(t, findings, "has its finished tasks for only 1m")
 	})
 }

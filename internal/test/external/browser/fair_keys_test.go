@@ -21,12 +21,12 @@ func fairKeys(t *testing.T, b *tab, nodes []*node.Node) {
 	require.NoError(t, q.PauseKey(t.Context(), "resting", time.Hour))
 	require.NoError(t, q.OverrideKey(t.Context(), "resting", workqueue.Overrides{RatePerKey: workqueue.Rate{Starts: 5, Per: time.Second}}))
 
-	b.open("queue?name=hooks&state=ready")
+	b.open("queue?name=hooks&state=waiting")
 	b.see(rows, "rate 5 per 1 s")
 	b.see(rows, "paused, resumes in 59 min")
 	b.actOnRow(key, "fairkey.pause")
 	b.see(rows, key+"fullpaused indefinitely")
-	b.see("[aria-label=Tasks] tbody tr", "is paused indefinitely") // no task counts as ready, but the tab lists them
+	b.see("[aria-label=Tasks] tbody tr", "is paused indefinitely")
 	b.wait("scrollTo(0, document.body.scrollHeight), scrollY > 0") // for the screenshot
 	b.inspected("fair keys")
 

@@ -317,8 +317,11 @@ func (d *desk) scheduledTab(t *testing.T, b *tab) {
 	submitOrder(t, q, workqueue.OrderKey("k"))
 	submitOrder(t, q, workqueue.OrderKey("k"))
 	b.open("queue?name=later&state=ready")
-	b.rows(taskRows, 2)
-	b.see(".tabs a", "Ready2")
+	b.rows(taskRows, 1)
+	b.see(".tabs a", "Ready1")
+	b.open("queue?name=later&state=waiting")
+	b.rows(taskRows, 1)
+	b.see(".tabs a", "Waiting1")
 }
 
 func (d *desk) cutRetention(t *testing.T, b *tab) {

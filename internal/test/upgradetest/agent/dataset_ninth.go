@@ -105,7 +105,7 @@ func oneAttempt(d *dataset) *wq.Queue[string] {
 	return queue(d, "one attempt", wq.Config{MaxAttempts: 1, Timeout: late, MaxReady: 1})
 }
 
-// fillAttempts stores a queue's attempts and timeout, and a dead task that fills the queue.
+// fillAttempts stores a queue's attempts and timeout, and a dead task.
 func fillAttempts(d *dataset) {
 	q := oneAttempt(d)
 	must(q.Submit(d.ctx, "dead"))
@@ -121,5 +121,6 @@ func readAttempts(d *dataset) {
 }
 
 func useAttempts(d *dataset) {
-	expectError("submit beside a dead task", errorOf(oneAttempt(d).Submit(d.ctx, "too many")), wq.ErrFull)
+	expectEqual("redriven", must(oneAttempt(d).Redrive(d.ctx, wq.Filter{States: []string{"dead"}})), 1)
+	expectError("submit beside a redriven task", errorOf(oneAttempt(d).Submit(d.ctx, "too many")), wq.ErrFull)
 }

@@ -56,6 +56,11 @@ func fillTasks(d *dataset) {
 func readTasks(d *dataset) {
 	q := queue(d, "tasks", wq.Config{})
 	tasks := collect(q.List(d.ctx, wq.Filter{}))
+	for i, t := range tasks {
+		if t.State == "waiting" && t.OrderKey == "key" { // before cluster version 10, it is listed as ready
+			tasks[i].State = "ready"
+		}
+	}
 	d.unchanged("list", tasks)
 	expectEqual("tasks", len(tasks), 17)
 	for _, t := range tasks {

@@ -105,8 +105,11 @@ func (r *Rig) Flush() {
 
 // Tasks returns the payloads of a queue in the order of their submits.
 func (r *Rig) Tasks(q *Queue) (payloads []string) {
-	for info, err := range q.List(r.T.Context(), workqueue.Filter{States: []string{"ready", "scheduled"}}) {
+	for info, err := range q.List(r.T.Context(), workqueue.Filter{States: []string{"ready", "scheduled", "waiting"}}) {
 		require.NoError(r.T, err)
+		if why := info.Waiting.Reason; why == workqueue.WaitCommit || why == workqueue.WaitDependency {
+			continue
+		}
 		var payload string
 		require.NoError(r.T, info.Payload(&payload))
 		payloads = append(payloads, payload)
