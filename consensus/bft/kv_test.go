@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
+	"github.com/clatter-go/clatter/internal/wire"
 )
 
 func TestOneKeyIsWatchedButCallsOfNewerVersionsAreRefused(t *testing.T) {
@@ -47,6 +48,23 @@ func TestOneKeyIsWatchedButCallsOfNewerVersionsAreRefused(t *testing.T) {
 			}
 		}
 		require.Equal(t, []string{"Delete k= true"}, seen)
+	})
+}
+
+// Clients of any release may read it, and the older ones refuse bytes after a value.
+func TestAMapStoresABareTimeWithoutATrailer(t *testing.T) {
+	testsize.Medium(t)
+	inBubble(t, func(t *testing.T, r *rig) {
+		ctx, store := r.within(time.Minute), r.dial("alice").KV("alice/")
+		at := time.Date(2030, 1, 2, 0, 30, 0, 0, time.FixedZone("", 49500))
+		_, err := kv.MapOf[time.Time](store).Put(ctx, "k", at)
+		require.NoError(t, err)
+
+		want, err := wire.Marshal(at)
+		require.NoError(t, err)
+		stored, err := store.Get(ctx, "k")
+		require.NoError(t, err)
+		require.Equal(t, want, stored.Value)
 	})
 }
 

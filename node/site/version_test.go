@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/logtest"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
@@ -66,6 +67,18 @@ func TestNoCallReachesASiteBelowTheOldestVersion(t *testing.T) {
 		require.NoError(t, nyc.Admin().Finalize(t.Context()))
 		_, err = keys.Put(within(t, 20*time.Second), "k", nil)
 		require.NoError(t, err)
+	})
+}
+
+func TestASiteClientLearnsThatTheSiteWasFinalized(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nyc, keys, _ := besideLevel(t, version.Newest)
+		keeper := primitive.Keys.Keeper(keys)
+		require.Equal(t, version.Oldest, keeper.AwaitVersion(within(t, 20*time.Second)))
+
+		require.NoError(t, nyc.Admin().Finalize(t.Context()))
+		time.Sleep(15 * time.Second)
+		require.Equal(t, version.Newest, keeper.Node.KnownVersion())
 	})
 }
 
