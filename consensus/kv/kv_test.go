@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/test/kit/leaktest"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -55,7 +56,7 @@ func TestConditionsAreChecked(t *testing.T) {
 		for i := range 3 {
 			e, err := k.Append(ctx, "log/", fmt.Append(nil, i))
 			require.NoError(t, err)
-			require.Equal(t, fmt.Sprintf("log/%020d", i+1), e.Key)
+			require.Equal(t, fmt.Sprintf("log/%020d", uint64(numbertest.Base(t, c.Node(0)))+uint64(i)+1), e.Key)
 		}
 	})
 }

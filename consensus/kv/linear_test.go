@@ -15,7 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -229,12 +231,13 @@ func TestAppendsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()
 	type listing struct {
-		number int    // of an append
-		all    string // of a scan
+		number lock.Token // of an append, from 1
+		all    string     // of a scan
 	}
 	var log history.Log[string, listing] // what is appended, "" for a scan
 	synctest.Test(t, func(t *testing.T) {
 		c := &troubled{Cluster: cluster(t, 3)}
+		base := numbertest.Base(t, c.Node(0))
 		var callers []func()
 		for w := range 4 {
 			callers = append(callers, func() {
@@ -251,6 +254,7 @@ func TestAppendsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 						if value != "" {
 							e, err := k.Append(ctx, dir, []byte(value))
 							_, _ = fmt.Sscanf(strings.TrimPrefix(e.Key, dir), "%d", &got.number)
+							got.number -= base
 							return got, err
 						}
 						for e, err := range k.Scan(ctx, dir) {
@@ -272,7 +276,7 @@ func TestAppendsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 			return now, got == nil || got.all == now
 		}
 		now += value + " "
-		return now, got == nil || got.number == strings.Count(now, " ")
+		return now, got == nil || got.number == lock.Token(strings.Count(now, " "))
 	}))
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -40,7 +41,7 @@ func TestRetryGivesWhatTheCallWouldHaveReturned(t *testing.T) {
 			return err
 		})
 		require.NoError(t, err)
-		require.Equal(t, fmt.Sprintf("jobs/%020d", 1), e.Key)
+		require.Equal(t, fmt.Sprintf("jobs/%020d", numbertest.Base(t, c.Node(0))+1), e.Key)
 		got, err := c.Node(0).KV("q/").Get(t.Context(), e.Key)
 		require.NoError(t, err)
 		require.Equal(t, got, e)

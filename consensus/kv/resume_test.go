@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -34,7 +35,7 @@ func TestAWatchFromARevisionThatHasNotHappenedIsRefused(t *testing.T) {
 			require.NotNil(t, gone)
 			for ch, err := range k.Watch(t.Context(), "", kv.From(gone.Oldest)) {
 				require.NoError(t, err)
-				require.Equal(t, fmt.Sprintf("%020d", 1), ch.Entry.Key, "all that there is can be told")
+				require.Equal(t, fmt.Sprintf("%020d", numbertest.Base(t, c.Node(0))+1), ch.Entry.Key, "all that there is can be told")
 				break
 			}
 		}

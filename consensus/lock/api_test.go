@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -56,7 +57,8 @@ func TestSeveralLocksAreTakenAllOrNone(t *testing.T) {
 		require.Equal(t, [2]int{0, 1}, [2]int{info.Holding, info.Waiting}, "it has none before it has all")
 		require.NoError(t, b.Unlock(t.Context()))
 		h := <-granted
-		require.Equal(t, map[string]lock.Token{"a": 1, "b": 2, "c": 1}, maps.Collect(h.Tokens()))
+		base := numbertest.Base(t, n)
+		require.Equal(t, map[string]lock.Token{"a": base + 1, "b": base + 2, "c": base + 1}, maps.Collect(h.Tokens()))
 		require.NoError(t, h.Unlock(t.Context()))
 		for _, name := range []string{"a", "b", "c"} {
 			_, err := n.Mutex(name).TryLock(t.Context())
@@ -72,7 +74,8 @@ func TestAResizedSemaphoreTurnsAwayWhoWantsMore(t *testing.T) {
 		h, err := s.Acquire(t.Context(), 2)
 		require.NoError(t, err)
 		require.Zero(t, h.Token())
-		require.Equal(t, map[string]lock.Token{"s#0": 1, "s#1": 1}, maps.Collect(h.Tokens()))
+		first := numbertest.Base(t, n) + 1
+		require.Equal(t, map[string]lock.Token{"s#0": first, "s#1": first}, maps.Collect(h.Tokens()))
 		_, err = s.Acquire(t.Context(), 4)
 		require.ErrorIs(t, err, lock.ErrTooMany)
 		waited := make(chan error, 1)

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/lease"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -38,7 +39,7 @@ func TestANestedDoForgetsNoneOfTheHoldsAroundIt(t *testing.T) {
 
 func TestTheSameNameInAnotherClusterIsAnotherLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		one, two := nodetest.Single(t), nodetest.Single(t)
+		one, two := numbertest.Twins(t)
 		h, err := one.Mutex("m").Lock(t.Context())
 		require.NoError(t, err)
 		in, err := two.Mutex("m").Lock(h.Context(), lock.Reentrant())
@@ -83,7 +84,8 @@ func TestEachOfSeveralLocksNestsWithItsOwnToken(t *testing.T) {
 		all, err := n.LockAll(t.Context(), []string{"b", "a"})
 		require.NoError(t, err)
 		require.Zero(t, all.Token())
-		require.Equal(t, map[string]lock.Token{"a": 1, "b": 3}, maps.Collect(all.Tokens()))
+		base := numbertest.Base(t, n)
+		require.Equal(t, map[string]lock.Token{"a": base + 1, "b": base + 3}, maps.Collect(all.Tokens()))
 		for name, token := range all.Tokens() {
 			_, err := n.Mutex(name).Lock(all.Context())
 			require.ErrorIs(t, err, lock.ErrDeadlock)

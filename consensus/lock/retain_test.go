@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -90,8 +91,9 @@ func elapsed(fn func()) time.Duration {
 
 func TestAnAsyncUnlockReturnsAtOnceAndPrecedesTheNodesNextRequest(t *testing.T) {
 	withPair(t, func(t *testing.T, ctx context.Context, p pair) {
-		for i := range 5 {
-			took := elapsed(func() { require.EqualValues(t, i+1, p.use(p.a, "m", lock.AsyncUnlock(), lock.NoWait())) })
+		base := numbertest.Base(t, p.a)
+		for i := range lock.Token(5) {
+			took := elapsed(func() { require.Equal(t, base+i+1, p.use(p.a, "m", lock.AsyncUnlock(), lock.NoWait())) })
 			require.Less(t, took, oneCall+roundTrip)
 		}
 		require.Empty(t, p.held(), "no command followed the last release")

@@ -11,7 +11,7 @@ type Era struct {
 	Start Rev `json:"start,omitempty,string"`
 }
 
-// EraOfScan returns the era in which a page of QueryScan or QueryChildren was read.
+// EraOfScan returns the era in which a page of QueryScan, QueryChildren or QueryRange was read.
 func EraOfScan(page Result) Era {
 	if page.Token == 0 {
 		return Era{Incarnation: IncarnationOf(page.Rev)}

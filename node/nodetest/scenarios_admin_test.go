@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -148,9 +149,10 @@ func TestAnElectionTellsItsLeadersAndTheTimeWithoutOne(t *testing.T) {
 			second <- err
 		}()
 		time.Sleep(5 * time.Second)
+		base := numbertest.Base(t, c.Node(0))
 		look := func() (who string) {
 			info := gather(t, c.Node(2).Admin().Elections(t.Context(), "bo"))[0]
-			return fmt.Sprint(info.Leader, " ", info.Epoch, " ", string(info.Value), " ", nodes(info.Candidates), " ", info.Changes, " ", info.Vacant.Round(5*time.Second))
+			return fmt.Sprint(info.Leader, " ", uint64(info.Epoch)-uint64(base), " ", string(info.Value), " ", nodes(info.Candidates), " ", info.Changes, " ", info.Vacant.Round(5*time.Second))
 		}
 		require.Equal(t, "n0 1 10.0.0.1 [n1] 0 0s", look())
 		require.WithinDuration(t, began, gather(t, c.Node(2).Admin().Elections(t.Context(), ""))[0].Since, time.Second)

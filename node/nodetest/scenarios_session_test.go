@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -48,7 +49,7 @@ func TestARollingRestartOfAllNodesKeepsEveryLock(t *testing.T) {
 			h, err := c.Node(i).Mutex(name(i)).Lock(t.Context(), lock.WithSession(s))
 			require.NoError(t, err)
 			require.Less(t, time.Since(began), 2*time.Second, "nothing is waited for but the cluster")
-			require.Equal(t, lock.Token(2), h.Token())
+			require.Equal(t, numbertest.Base(t, c.Node(i))+2, h.Token())
 			require.NoError(t, h.Verify(t.Context()))
 			cancel()
 			require.ErrorIs(t, <-line, context.Canceled)

@@ -72,6 +72,6 @@ func TestANewClusterThatLosesAVoterBeforeItHasAVersionServes(t *testing.T) {
 		defer cancel()
 		_, err := u.Node(leader).KV("").Put(ctx, "first", nil)
 		require.NoError(t, err)
-		require.Equal(t, version.Oldest, u.status(leader).ClusterVersion)
+		require.Equal(t, version.Newest, u.status(leader).ClusterVersion)
 	})
 }

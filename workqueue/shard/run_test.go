@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/workqueue/shard"
 )
@@ -50,11 +51,12 @@ func TestAJoinMovesTheMinimumAtTheGivenRateAndThenNothingIsWritten(t *testing.T)
 func TestARollingRestartMovesEachShardTwiceAndPassesCheckpointsOn(t *testing.T) {
 	testsize.Medium(t)
 	inFleet(t, 3, shard.Config{Count: 9}, func(f *fleet) {
+		base := numbertest.Base(f, f.Node(0))
 		f.work = func(ctx context.Context, _ string, s *shard.Shard) error {
 			last, err := s.LastCheckpoint(ctx)
 			if f.Context().Err() == nil {
 				assert.NoError(f, err)
-				assert.Len(f, last, int(s.Token())-1, "one byte from each earlier owner")
+				assert.Len(f, last, int(s.Token()-base)-1, "one byte from each earlier owner")
 			}
 			<-ctx.Done()
 			<-time.After(200 * time.Millisecond)
