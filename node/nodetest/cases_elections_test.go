@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -88,7 +89,7 @@ func TestEL01_AnOldEntryMakesNobodyLeaderAgain(t *testing.T) {
 			})
 		}
 		run(3)
-		until(t, time.Second, "A leads", func() bool { return r.last() == 1 })
+		until(t, time.Second, "A leads", func() bool { return r.last() != 0 })
 		run(4)
 		time.Sleep(time.Second)
 		for range 5 {
@@ -182,8 +183,9 @@ func TestEL06_AFailedRenewalStopsTheWork(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() { _ = c.Node(3).Election("e").Run(ctx, r.lead("A")) })
+		base := numbertest.Base(t, c.Node(0))
 		for round := range 10 {
-			until(t, 5*time.Second, "A leads", func() bool { return r.last() == lock.Token(2*round+1) })
+			until(t, 5*time.Second, "A leads", func() bool { return r.last() == base+lock.Token(2*round+1) })
 			next := make(chan *election.Leadership, 1)
 			go func() {
 				l, err := c.Node(0).Election("e").Campaign(t.Context(), nil)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -28,6 +29,8 @@ func TestHistoriesCoverTheTimeBetweenLossAndExpiry(t *testing.T) {
 			cfg.SessionTTL, cfg.NonVoter, cfg.Expect = 30*time.Second, i == 3, 3
 		}))
 		owner, other := c.Node(3), c.Node(0)
+		locks.base = numbertest.Base(t, other)
+		elections.base = locks.base
 		rng := rand.New(rand.NewPCG(1, 1))
 		locks.take("l", ask{"write", 1}, rng, func(ctx context.Context) (held, error) {
 			h, err := owner.Mutex("l").Lock(ctx)

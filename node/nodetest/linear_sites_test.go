@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -33,6 +34,7 @@ func contendAcrossSites(t *testing.T, seed uint64, faults int, turn func(x *cont
 		f := sitetest.New(t, nodetest.Seed(seed))
 		fra, nyc := f.Add("fra", 4, 2, sitetest.Everything), f.Add("nyc", 3, 2, sitetest.Everything)
 		f.Settle()
+		x.base = numbertest.Base(t, nyc.Node(2))
 		done := make(chan struct{})
 		var wg sync.WaitGroup
 		for w, h := range []holder{fra.Sites(2).At("nyc"), fra.Sites(3).At("nyc"), nyc.Node(2)} {

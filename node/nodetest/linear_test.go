@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -38,7 +39,8 @@ type told struct {
 // while voters and leaders are cut off.
 type contest struct {
 	*testing.T
-	log history.Log[ask, told]
+	log  history.Log[ask, told]
+	base lock.Token // the log counts tokens from it
 
 	mu     sync.Mutex // guards what follows
 	object int
@@ -63,6 +65,7 @@ func (x *contest) turn() (object string, id int) {
 func (x *contest) call(object string, a ask, fn func() (told, error)) error {
 	_, err := x.log.Do(object, a, func() (told, error) {
 		got, err := fn()
+		got.token -= min(got.token, x.base)
 		if err != nil && (errors.Is(err, consensus.ErrUnknown) || !errors.Is(err, consensus.ErrNoQuorum)) {
 			err = fmt.Errorf("%w: %w", consensus.ErrUnknown, err)
 			x.mu.Lock()
@@ -135,6 +138,7 @@ func contend(t *testing.T, seed uint64, rounds int, turn func(x *contest, n *nod
 	synctest.Test(t, func(t *testing.T) {
 		x.T = t
 		c := nodetest.New(t, 5, nodetest.Seed(seed), nodetest.Configure(short))
+		x.base = numbertest.Base(t, c.Node(0))
 		done := make(chan struct{})
 		var wg sync.WaitGroup
 		for w := range 3 {

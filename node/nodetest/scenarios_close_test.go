@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -160,7 +161,7 @@ func TestManyKeysAndLocksAreCheap(t *testing.T) {
 		_ = began
 		h, err := c.Node(0).Mutex("lock/7").Lock(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, lock.Token(2), h.Token())
+		require.Equal(t, numbertest.Base(t, c.Node(0))+2, h.Token())
 		_, err = c.Node(0).KV("").Get(t.Context(), "key/099999")
 		require.NoError(t, err)
 	})

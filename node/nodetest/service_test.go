@@ -6,7 +6,6 @@ package nodetest_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -49,7 +48,7 @@ func (b *biller) run(ctx context.Context) {
 type store struct {
 	mu      sync.Mutex // guards what follows
 	highest lock.Token
-	writers []string // "n0 token 1", without repetitions
+	writers []string // one for each token
 }
 
 var errOld = errors.New("the token is old")
@@ -60,12 +59,16 @@ func (s *store) write(who string, token lock.Token) error {
 	if token < s.highest {
 		return errOld
 	}
-	s.highest = token
-	line := fmt.Sprintf("%s token %d", who, token)
-	if n := len(s.writers); n == 0 || s.writers[n-1] != line {
-		s.writers = append(s.writers, line)
+	if token > s.highest {
+		s.highest, s.writers = token, append(s.writers, who)
 	}
 	return nil
+}
+
+func (s *store) token() lock.Token {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.highest
 }
 
 func (s *store) seen() []string {
@@ -85,16 +88,17 @@ func TestBillingMovesWhenItsNodeIsCutOff(t *testing.T) {
 			services.Go(func() { (&biller{c.Node(i), s}).run(ctx) })
 			time.Sleep(time.Second) // in line by number, so that the test knows who has the lock
 		}
-		require.Equal(t, []string{"n0 token 1"}, s.seen())
+		require.Equal(t, []string{"n0"}, s.seen())
+		first := s.token()
 
 		c.Isolate(0)
 		time.Sleep(30 * time.Second)
-		require.Equal(t, []string{"n0 token 1", "n1 token 2"}, s.seen())
-		require.ErrorIs(t, s.write("n0", 1), errOld, "a late write of the old holder")
+		require.Equal(t, []string{"n0", "n1"}, s.seen())
+		require.ErrorIs(t, s.write("n0", first), errOld, "a late write of the old holder")
 
 		c.Heal()
 		time.Sleep(30 * time.Second)
-		require.Equal(t, []string{"n0 token 1", "n1 token 2"}, s.seen(), "its return takes the lock from nobody")
+		require.Equal(t, []string{"n0", "n1"}, s.seen(), "its return takes the lock from nobody")
 
 		stop()
 		services.Wait() // a bubble waits for all goroutines of the test

@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -227,7 +228,7 @@ func playLock(t *testing.T, w *scene) {
 	next, err := w.other.Mutex("m").Lock(w.ctx)
 	require.NoError(t, err)
 	require.Less(t, time.Since(began), soon, "nobody has what no call returned")
-	require.Equal(t, lock.Token(2), next.Token())
+	require.Equal(t, numbertest.Base(t, w.other)+2, next.Token())
 }
 
 func playUnlock(t *testing.T, w *scene) {

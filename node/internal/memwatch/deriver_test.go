@@ -73,7 +73,7 @@ func TestTheLimitFollowsTheSmallestVoter(t *testing.T) {
 		v.all, v.at.Voters = v.all[:1], 1
 		require.EqualValues(t, 900, v.settle(100))
 
-		v.at.MemoryLimit, v.at.Rev = 200*mib, command.Rev(1<<62) // a backup of smaller machines
+		v.at.MemoryLimit, v.at.Era = 200*mib, command.Era{Incarnation: 2} // a backup of smaller machines
 		require.EqualValues(t, 900, v.settle(100))
 	})
 }

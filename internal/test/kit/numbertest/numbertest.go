@@ -2,15 +2,17 @@
 package numbertest
 
 import (
+	"bytes"
 	"context"
 	"sync"
 	"testing"
+	"time"
 
-	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // Base returns the number above which the cluster has issued tokens and IDs since its start or last restore.
@@ -28,12 +30,26 @@ func Base(t testing.TB, n *node.Node) lock.Token {
 	return lock.Token(page.Base)
 }
 
-// Twins starts two clusters of one at the same moment of fake time, so that they issue the same numbers.
+// Twins returns two clusters of one that issue the same numbers. It needs fake time.
 func Twins(t testing.TB) (one, two *node.Node) {
 	t.Helper()
-	var started sync.WaitGroup
-	started.Go(func() { one = nodetest.Single(t) })
-	two = nodetest.Single(t)
-	started.Wait()
+	one, two = nodetest.Single(t), nodetest.Single(t)
+	var backup bytes.Buffer
+	if err := one.Admin().Snapshot(t.Context(), &backup); err != nil {
+		t.Fatal(err)
+	}
+
+	// Both restore it at the same moment, and so continue from the same clock.
+	time.Sleep(time.Minute)
+	var restores sync.WaitGroup
+	for _, n := range []*node.Node{one, two} {
+		restores.Go(func() {
+			if err := n.Admin().Restore(t.Context(), bytes.NewReader(backup.Bytes())); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	restores.Wait()
+	time.Sleep(time.Minute)
 	return one, two
 }
