@@ -82,7 +82,12 @@ func (r *relay) block(f *refusal) {
 		h.bypass = &bypass{lanes: newLanes()}
 	}
 	h.bypass.lanes.refuse(&f.row)
-	h.until, h.atLimit = time.Now(), false
+	h.refusedKey(f)
+}
+
+// refusedKey lets the other fair keys continue at once. The headroom for one key outlasts the refusal of another.
+func (h *hold) refusedKey(f *refusal) {
+	h.until, h.atLimit = time.Now(), h.atLimit || executor.Overloaded(f.cause)
 }
 
 func (r *relay) report(f *refusal) {

@@ -158,7 +158,8 @@ func (r *relay) relayLane(ctx context.Context, queue string, h *hold, l *lane) e
 		return nil
 	}
 	b.lanes.backOff(l)
-	b.lanesTurn, h.until, h.atLimit = false, time.Now(), false
+	b.lanesTurn = false
+	h.refusedKey(&refused)
 	r.report(&refused)
 	return nil
 }
