@@ -9,4 +9,7 @@
 // A seed fixes the plan but not the order of goroutines, so a failure may need several runs:
 //
 //	go -C internal/test/external test ./modeltest -run Promises -model.first 17 -model.seeds 1 -model.trace -count 5
+//
+// A second test checks the promise of docs/guides/tenants.md. It runs one tenant alone and beside noisy ones with
+// random habits, and compares what that tenant gets. The flag -model.tenants sets its number of seeds.
 package modeltest
