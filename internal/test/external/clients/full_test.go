@@ -87,7 +87,7 @@ func fillQueue(ctx context.Context, t *testing.T, n *node.Node, q *workqueue.Que
 	}
 }
 
-const scriptedTask = `{"task":{"reservation":"%s","id":"d1","attempt":1,"token":"7","validForMs":600000,"payloadJson":"1"}}`
+const scriptedTask = `{"task":{"reservation":"%s","id":"d1","attempt":1,"lastAttempt":false,"submittedUnixMs":"1","token":"7","validForMs":600000,"payloadJson":"1"}}`
 
 // scriptedWorker runs code against agents that grant tasks with the given reservations, and leave other calls to script.
 func (l language) scriptedWorker(t *testing.T, code string, reservations []string, script func(exchange)) {

@@ -81,7 +81,7 @@ func (s stuckTask) start(t *testing.T, l language, args ...string) (p *proc.Proc
 		case x.method == "OpenSession":
 			x.answer(`{"session":"1","ttlMs":%d}`, cmp.Or(s.ttl, longTTL).Milliseconds())
 		case x.method == "ReserveTask":
-			const task = `{"task":{"reservation":"r","id":"d1","attempt":1,"token":"7","validForMs":600000,"payloadJson":"1"%s}}`
+			const task = `{"task":{"reservation":"r","id":"d1","attempt":1,"lastAttempt":false,"submittedUnixMs":"1","token":"7","validForMs":600000,"payloadJson":"1"%s}}`
 			x.answer(task, s.timeout)
 		case x.method == "ExtendTask" && refusing.Load():
 			x.w.Header().Set("Clatter-Reason", s.reason)

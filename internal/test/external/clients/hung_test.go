@@ -177,7 +177,7 @@ func TestMaxHungReplacesAHandlerOneTTLAfterItsTimeoutOrACancellation(t *testing.
 					case "OpenSession":
 						x.answer(`{"session":"1","ttlMs":10000}`)
 					case "ReserveTask":
-						x.answer(`{"task":{"reservation":"r","id":"d1","attempt":%d,"token":"7","validForMs":600000,"payloadJson":"1"%s}}`, attempts.Add(1), c.timeout)
+						x.answer(`{"task":{"reservation":"r","id":"d1","attempt":%d,"lastAttempt":false,"submittedUnixMs":"1","token":"7","validForMs":600000,"payloadJson":"1"%s}}`, attempts.Add(1), c.timeout)
 					case "ExtendTask":
 						x.w.Header().Set("Clatter-Reason", c.reason)
 						x.w.WriteHeader(http.StatusBadRequest)

@@ -25,7 +25,7 @@ func TestAWorkerOutlastsTheBriefRefusalsOfAProxy(t *testing.T) {
 			case len(refusals) > 0:
 				x.w.WriteHeader(<-refusals)
 			default:
-				x.answer(`{"task":{"reservation":"r","id":"d1","attempt":1,"token":"7","validForMs":600000,"payloadJson":"\"wait\""}}`)
+				x.answer(`{"task":{"reservation":"r","id":"d1","attempt":1,"lastAttempt":false,"submittedUnixMs":"1","token":"7","validForMs":600000,"payloadJson":"\"wait\""}}`)
 			}
 		}))
 		require.Equal(t, "has 7", next())

@@ -24,7 +24,7 @@ type exchange struct {
 
 	Session, RequestID, AfterRevision string
 	WaitMs                            int
-	Reservation, ResultError          string
+	Reservation                       string
 	Overloaded                        bool
 	Finish                            *struct{}
 }
@@ -37,7 +37,7 @@ func scriptedAgents(t *testing.T, script func(exchange)) (urls []string) {
 			if body, err := io.ReadAll(r.Body); err == nil && json.Unmarshal(body, &x) == nil { // or the client was killed
 				assert.Equal(t, "Bearer "+token, r.Header.Get("Authorization"))
 				if x.Finish != nil {
-					http.Error(w, unknownFinish, http.StatusBadRequest)
+					x.refuse("caller-limit")
 					return
 				}
 				script(x)

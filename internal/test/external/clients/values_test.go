@@ -1,8 +1,6 @@
 package clients
 
 import (
-	"net/http"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -104,40 +102,6 @@ for (const i of results.keys()) {
 		}[l.name])
 		for _, reason := range []string{"none$", "(float|finite)", "65536", "too large"} {
 			require.Regexp(t, "^done .*"+reason, next())
-		}
-	})
-}
-
-func TestADroppedResultFinishesItsTaskAtAnAgentThatTakesNoReason(t *testing.T) {
-	inEachLanguage(t, func(t *testing.T, l language) {
-		var reserved atomic.Bool
-		finished := make(chan struct{})
-		urls := scriptedAgents(t, func(x exchange) {
-			switch {
-			case x.method == "OpenSession":
-				x.answer(opened, 1)
-			case x.method == "ReserveTask" && !reserved.Swap(true):
-				x.answer(`{"task":{"reservation":"r","id":"d1","attempt":1,"token":"7","validForMs":600000,"payloadJson":"1"}}`)
-			case x.method == "ReserveTask":
-				<-x.r.Context().Done()
-			case x.ResultError != "":
-				http.Error(x.w, `{"code":"invalid_argument","message":"unknown field"}`, http.StatusBadRequest)
-			case x.method == "FinishTask":
-				close(finished)
-				x.answer("{}")
-			default:
-				x.answer(renewed, 600000)
-			}
-		})
-		launch(t, l.program(t, scriptSetup[l.name]+map[string]string{
-			"py": `clatter.Client(sys.argv[1], token=sys.argv[2]).work("q", lambda task: object())`,
-			"js": `await new Client([process.argv[2]], { token: process.argv[3] }).work('q', () => NaN);`,
-		}[l.name], nil, urls[0], token))
-
-		select {
-		case <-finished:
-		case <-limited(t).Done():
-			t.Error("the task was not finished")
 		}
 	})
 }
