@@ -163,6 +163,30 @@ func TestKeySharesKeepRoomBesideABacklogThatDiesLater(t *testing.T) {
 	}
 }
 
+func TestDeadSharesSpareAHealthyKeyBesideSeveralBacklogsThatDie(t *testing.T) {
+	for _, queues := range [][]string{{"q", "q"}, {"q", "q", "q"}, {"q", "other"}} {
+		r := newShareRig(t, version.DeadShares)
+		for range 4 { // 1% of the memory
+			r.fail("q", "healthy", 10_000)
+			r.fail("q", "also healthy", 5_000)
+		}
+		for accepted := true; accepted; {
+			accepted = false
+			for i, queue := range queues {
+				accepted = r.offer(queue, fmt.Sprint(i), 10_000).Code == command.OK || accepted
+			}
+		}
+		for _, queue := range queues {
+			r.endAll(queue, command.End{How: command.EndDead})
+		}
+
+		require.Equal(t, command.BoundKeyDead, r.offer("q", "0", 10_000).Bound)
+		for _, key := range []string{"healthy", "new", ""} {
+			require.Equal(t, command.OK, r.offer("q", key, 10_000).Code, "%q beside %v", key, queues)
+		}
+	}
+}
+
 func TestKeySharesCountExpiredTasks(t *testing.T) {
 	for _, key := range []string{"late", ""} {
 		r := newShareRig(t, version.DeadShares)

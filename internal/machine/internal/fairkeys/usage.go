@@ -65,3 +65,17 @@ func (all *Keys) MostLetters() Size {
 	}
 	return all.held[Letters].largest[ByWeight][0].size
 }
+
+// VisitLetters calls visit with the dead letters of each key that has several, and more than least bytes. all may be nil.
+func (all *Keys) VisitLetters(least uint64, visit func(Size)) {
+	if all == nil {
+		return
+	}
+	all.held[Letters].largest[ByWeight].Visit(func(h rankedHolding) bool {
+		if h.size[ByWeight] <= least {
+			return false
+		}
+		visit(h.size)
+		return true
+	})
+}

@@ -43,6 +43,17 @@ func (h Heap[T]) Smallest(most int) (all []T) {
 	return all
 }
 
+// Visit calls visit for the least element, and for the children of each element for which it returns true. So it
+// reaches all elements below a limit, in any order, and looks at no more than twice as many.
+func (h Heap[T]) Visit(visit func(T) bool) { h.visitFrom(0, visit) }
+
+func (h Heap[T]) visitFrom(i int, visit func(T) bool) {
+	if i < len(h) && visit(h[i]) {
+		h.visitFrom(2*i+1, visit)
+		h.visitFrom(2*i+2, visit)
+	}
+}
+
 // Fix restores the order after the element at i changed.
 func (h *Heap[T]) Fix(i int) {
 	if h.down(i) == i {

@@ -81,18 +81,12 @@ func drawTenantPlan(seed uint64) tenantPlan {
 				n.habits = append(n.habits, h)
 			}
 		}
-		// The promise is about one key. If the backlogs of two fill the memory and die, their whole queue is refused.
-		if i > 0 && n.fillsWithDead() && p.noisy[0].fillsWithDead() {
-			n.habits = slices.DeleteFunc(n.habits, func(h habit) bool { return h == sendsLargeTasks })
-		}
 		p.noisy = append(p.noisy, n)
 	}
 	return p
 }
 
 func (n *noisyTenant) has(h habit) bool { return slices.Contains(n.habits, h) }
-
-func (n *noisyTenant) fillsWithDead() bool { return n.has(sendsLargeTasks) && n.has(failsAlways) }
 
 // run makes noise until ctx ends. It returns the first error that is no refusal.
 func (n *noisyTenant) run(ctx context.Context, q *workqueue.Queue[tenantJob]) error {
