@@ -59,6 +59,9 @@ func (k *keyDeletion) run(ctx context.Context) error {
 		if k.begun && errors.Is(err, consensus.ErrNoQuorum) {
 			return outcome.NewUnknownError(context.Cause(ctx), rest)
 		}
+		if k.begun {
+			err = outcome.AfterEffect(err)
+		}
 		if err != nil {
 			return err
 		}
