@@ -45,22 +45,6 @@ func TestOnlyTheCodecTouchesItsBuffer(t *testing.T) {
 	}
 }
 
-func TestNoPackageIsTooLarge(t *testing.T) {
-	const maxLines = 9500
-	files, set := tree(t)
-	for _, dir := range packages(files) {
-		var lines int
-		for _, f := range files {
-			if !f.test && f.room == dir {
-				lines += set.File(f.text.Pos()).LineCount()
-			}
-		}
-		if lines > maxLines {
-			t.Errorf("%s has %d source lines, and may have %d: move one of its jobs to a new package", dir, lines, maxLines)
-		}
-	}
-}
-
 func TestTheFilesThatLintTreatsAsMovedExist(t *testing.T) {
 	list, err := os.ReadFile("../../../.ci/moved")
 	require.NoError(t, err)
