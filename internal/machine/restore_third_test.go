@@ -6,17 +6,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
+
+// thirdCron leaves out later fields. They would change the hash, whose length moves the end of the buffer.
+type thirdCron struct{ *command.Cron }
+
+func (c thirdCron) Fields(k *codec.Coder) {
+	k.Version = version.Third
+	c.Cron.Fields(k)
+}
 
 // withSchedule returns a state of version 3 with a schedule, and with a key and a task of the given sizes.
 func withSchedule(t *testing.T, keyBytes, taskBytes int) *bulk {
 	c := newBulkAt(t, version.Third, time.Second)
 	c.do(c.other, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, keyBytes)}}})
 	c.submit(command.TaskSpec{Payload: make([]byte, taskBytes)})
-	c.do(c.other, command.OpCron, &command.Cron{Queue: "q", Name: "tick", Schedule: "* * * * *", New: true})
+	c.do(c.other, command.OpCron, thirdCron{&command.Cron{Queue: "q", Name: "tick", Schedule: "* * * * *", New: true}})
 	return c
 }
 

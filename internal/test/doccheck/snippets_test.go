@@ -134,5 +134,5 @@ func checkOutput(t *testing.T, binary string, p program) {
 
 // anyClock hides the tokens and IDs in an output, which a new cluster starts from the clock.
 func anyClock(output string) string {
-	return regexp.MustCompile(`\d{17,}`).ReplaceAllString(output, "TOKEN")
+	return regexp.MustCompile(`\d{16,}`).ReplaceAllString(output, "TOKEN")
 }
