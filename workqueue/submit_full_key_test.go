@@ -105,3 +105,40 @@ func TestFullKeyAcceptsAsSoonAsItHasRoom(t *testing.T) {
 		callers.Wait()
 	})
 }
+
+// After a stall, whoever has waited longest for its turn has too little time left to get an answer.
+func TestFullKeyAnswersAgainRightAfterAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, c := t.Context(), nodetest.New(t, 3)
+		q, err := workqueue.Open[int](c.Node((c.Index(c.WaitLeader(ctx))+1)%3), "jobs", workqueue.Config{MaxReadyPerKey: 5})
+		require.NoError(t, err)
+		key := workqueue.FairKey("full")
+		_, err = q.SubmitSlice(ctx, make([]int, 5), key)
+		require.NoError(t, err)
+
+		var callers sync.WaitGroup
+		unanswered := func(calls int, delay time.Duration) *atomic.Int64 {
+			var count atomic.Int64
+			c.SetLinks(memnet.Rule{Delay: delay})
+			for range calls {
+				callers.Go(func() {
+					call, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+					defer cancel()
+					if _, err := q.Submit(call, 0, key); !errors.Is(err, workqueue.ErrFull) {
+						count.Add(1)
+					}
+				})
+				time.Sleep(5 * time.Millisecond)
+			}
+			return &count
+		}
+
+		unanswered(50, 5*time.Millisecond)
+		stalled := unanswered(50, 150*time.Millisecond)
+		unanswered(60, 5*time.Millisecond)
+		recovered := unanswered(200, 5*time.Millisecond)
+		callers.Wait()
+		require.Positive(t, stalled.Load())
+		require.Zero(t, recovered.Load())
+	})
+}

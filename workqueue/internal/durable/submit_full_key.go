@@ -59,12 +59,24 @@ func (b *submitter) enterByKey(ctx context.Context, s *submission) ([]queuetype.
 	switch {
 	case errors.Is(err, queuetype.ErrFull) && s.refusedByKey():
 		b.noteFullKey(key, s)
-	case k != nil && ctx.Err() == nil:
-		b.mu.Lock()
-		k.until = 0
-		b.mu.Unlock()
+	case k != nil:
+		b.noteNoRefusal(k, ctx.Err() != nil)
 	}
 	return ids, err
+}
+
+// noteNoRefusal lets new callers of a key ask without a turn, and also the waiting ones unless the call was abandoned.
+// Those that are next in turn may then all be about to give up, so only a new caller would get an answer for the rest.
+func (b *submitter) noteNoRefusal(k *fullKey, abandoned bool) {
+	now := b.engine.now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if abandoned {
+		k.until = min(k.until, now)
+	} else {
+		k.until = 0
+	}
 }
 
 // refusedByKey reports whether a limit of its fair key has refused s, which has ended.
