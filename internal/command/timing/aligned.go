@@ -7,6 +7,9 @@ import (
 	"github.com/clatter-go/clatter/internal/command/timing/crontab"
 )
 
+// maxDelay excludes a zone that has moved across the date line. No pause of a daily schedule would end that delay.
+const maxDelay = 12 * time.Hour
+
 // Aligned is a schedule that continues where a node with another zone database has left it. Where the databases
 // agree, it has the schedule's own ticks.
 //
@@ -41,8 +44,8 @@ func Align(s Schedule, p command.LocalProgress, last, now time.Time) *Aligned {
 	}
 	own := spec.AfterLocal(p.Expected.Local - 1)
 	inTime := own.After(last) && now.Sub(own) < FreshTick
-	if !own.IsZero() && own.Before(expected) && !inTime {
-		a.delayFrom(own, expected.Sub(own), now)
+	if delay := expected.Sub(own); !own.IsZero() && delay > 0 && delay <= maxDelay && !inTime {
+		a.delayFrom(own, delay, now)
 	}
 	return a
 }

@@ -47,3 +47,15 @@ func requireOwnTicks(t *testing.T, description string, around time.Time) {
 		last = tick.Add(time.Duration(i%2) * time.Second)
 	}
 }
+
+// Samoa skipped 30 December 2011. The last tick is from a node whose database lacks that.
+func TestAlignedIsNotDelayedAcrossTheDateLine(t *testing.T) {
+	outdated, current := Described("0 9 * * * Etc/GMT+10"), Described("0 9 * * * Pacific/Apia")
+	last := outdated.Next(time.Date(2011, 12, 31, 0, 0, 0, 0, time.UTC))
+	tick := outdated.Next(last)
+	l := Align(outdated, command.LocalProgress{}, last.Add(-1), last).Locals([]uint64{uint64(last.UnixNano())}, tick.UnixNano())
+
+	a := Align(current, command.LocalProgress{Taken: int64(l.Locals[0]), Expected: l.Following}, last, tick)
+	require.WithinDuration(t, tick, a.Next(last), 0)
+	require.WithinDuration(t, tick, a.Own(tick), 0, "or every later tick would have the date of the day before")
+}
