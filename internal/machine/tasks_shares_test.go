@@ -238,3 +238,52 @@ func TestDeadSharesApplyToAnUpgradedCluster(t *testing.T) {
 		require.Equal(t, command.OK, r.fail("q", "healthy", 20_000).Code)
 	}
 }
+
+// Errors can be several times as large as their tasks, and come after those were accepted.
+func TestKeySharesKeepRoomBesideTheErrorsOfRetries(t *testing.T) {
+	for _, key := range []string{"failing", ""} {
+		for _, tasks := range []int{900, 2500, 100_000} {
+			t.Run(fmt.Sprint(key, tasks), func(t *testing.T) {
+				r := newShareRig(t, version.DeadShares)
+				for n := 0; n < tasks && r.offer("q", key, 0).Code == command.OK; n++ {
+				}
+
+				failure := command.End{How: command.EndRetry, Delay: uint64(time.Second), Err: strings.Repeat("x", 600)}
+				for range 5 {
+					r.endAll("q", failure)
+					r.pass(time.Second)
+				}
+				if key != "" || tasks < 100_000 { // a backlog without a key may fill the memory by itself
+					require.Equal(t, command.OK, r.offer("other", "healthy", 20_000).Code, "at %d%%", r.percentUsed())
+				}
+
+				failure.How, failure.Delay = command.EndDead, 0
+				r.endAll("q", failure)
+				require.Equal(t, command.OK, r.offer("other", "healthy", 20_000).Code, "at %d%%", r.percentUsed())
+			})
+		}
+	}
+}
+
+func TestKeySharesKeepARareErrorOfAFullBacklogWithoutAKey(t *testing.T) {
+	r := newShareRig(t, version.DeadShares)
+	first := r.submit("q", command.TaskSpec{})
+	untilRefused(func() command.Result { return r.offer("q", "", 10_000) })
+	r.finish(first, command.End{How: command.EndDead, Err: strings.Repeat("x", 600)})
+	require.Len(t, taskOf(t, r.m, first).Err, 600)
+}
+
+func TestKeySharesLetTheChainsOfAKeyAtItsShareOfMaxReadyGoOn(t *testing.T) {
+	r := shareRig{newTimedRig(t, version.DeadShares)}
+	batch := func(key string, h command.Headroom) func() command.Result {
+		c := &command.Submit{Queue: "q", Tasks: slices.Repeat([]command.TaskSpec{{FairKey: key}}, 1000)}
+		return func() command.Result { return r.send(h, command.OpSubmit, c) }
+	}
+	untilRefused(batch("large", command.NoHeadroom))
+	require.Equal(t, command.OK, batch("small", command.NoHeadroom)().Code)
+
+	successors, refusal := untilRefused(batch("large", command.WorkHeadroom))
+	require.EqualValues(t, 140, successors)
+	require.True(t, refusal.ConcernsOneKey())
+	require.Equal(t, command.OK, batch("small", command.NoHeadroom)().Code)
+}

@@ -53,7 +53,7 @@ func (t *Table) noteFailure(a *table.Step, x *task, node, err string) {
 		t.reports.failedTasks++
 	}
 	f := command.TaskFailure{Attempt: uint64(x.attempt), At: a.Wall, Node: node, Err: err}
-	l.AddFailure(f, len(l.Failures) > 0 && t.memory.Short(0))
+	l.AddFailure(f, len(l.Failures) > 0 && (t.memory.Short(0) || t.errorsCrowd(x)))
 }
 
 func (x *task) noteProgress(p command.TaskProgress) {
