@@ -83,3 +83,21 @@ func TestOnlyAnOpenGroupWithoutWorkIsIdle(t *testing.T) {
 	require.Len(t, findings, 2)
 	require.Equal(t, []Severity{Warning, Note}, []Severity{findings[0].Severity, findings[1].Severity})
 }
+
+func TestIdleGroupIsFoundBehindTheEndedGroupOfAPausedKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := nodetest.New(t, 1).Node(0), t.Context()
+		q, err := workqueue.Open[string](n, "mail", workqueue.Config{})
+		require.NoError(t, err)
+		require.NoError(t, q.PauseKey(ctx, "paused", 24*time.Hour))
+		ended, err := q.OpenGroup(ctx, "ended", workqueue.FairKey("paused"))
+		require.NoError(t, err)
+		require.NoError(t, q.CloseGroup(ctx, ended.ID))
+		_, err = q.OpenGroup(ctx, "idle")
+		require.NoError(t, err)
+
+		time.Sleep(longWait + time.Second)
+		require.Contains(t, checksAbout(t, n, `"mail"`), "group_idle")
+	})
+}
