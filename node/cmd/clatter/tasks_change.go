@@ -353,7 +353,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		Example: `  clatter tasks purge mail --all
   clatter tasks purge mail --older-than 7d
   clatter tasks purge mail --error "no such mailbox"
-  clatter tasks purge mail --state ready,scheduled`,
+  clatter tasks purge mail --state ready,waiting,scheduled`,
 		Args: argCount(1, -1), ValidArgsFunction: a.completeTask(),
 	}
 
