@@ -31,7 +31,7 @@ func (m *Machine) Numbers() Numbers { return Numbers{Era: m.Era(), Rev: m.LastRe
 func (n Numbers) Next(wall int64) Numbers {
 	next := Numbers{Era: command.Era{Incarnation: max(n.Era.Incarnation+1, IncarnationAt(wall))}}
 	if n.Era.Start != 0 {
-		const margin = 2 * table.SmallLeap // the restore may take one leap
+		const margin = 2 * table.LongestLeap // the restore may take one leap
 		next.Era.Start = command.Rev(max(uint64(n.Rev), uint64(n.Era.Start), table.SmallAt(wall)) + margin)
 		next.Base = max(n.Base, table.SmallAt(wall)) + margin
 	}

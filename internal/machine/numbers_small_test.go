@@ -156,6 +156,18 @@ func TestSmallNumbersExceedUnrecordedOnesWhateverTheClockSays(t *testing.T) {
 	}
 }
 
+func TestRestoresOfABackupFromTheFutureStillFollowTheClock(t *testing.T) {
+	for _, lead := range []time.Duration{2 * time.Hour, year} {
+		backup := startSmall(t, lateInTheHour.Add(lead)).smallBackup()
+		var seen seenNumbers
+		for i := range 3 { // clusters that do not know of each other
+			c := startSmall(t, lateInTheHour.Add(time.Duration(i)*time.Minute))
+			c.restore(backup)
+			seen.exceed(c)
+		}
+	}
+}
+
 func TestSmallStateContinuesAboveAClaimOfLargeNumbers(t *testing.T) {
 	large := startFromClock(t, version.Oldest, lateInTheHour)
 	var seen seenNumbers

@@ -24,9 +24,16 @@ const (
 	// smallSlack is how far the numbers may be ahead of a clock that is still trusted.
 	smallSlack = uint64(int64(time.Second) / smallUnit)
 
-	// SmallLeap is skipped if the clock is behind the known numbers, and so says nothing about the unknown ones.
-	// It covers five days at 10,000 numbers a second, and the clock needs 72 minutes to catch up.
-	SmallLeap = 1 << 32
+	// leastLeap is skipped if the clock is behind the known numbers, and so says nothing about the unknown ones.
+	// It covers five days at 10,000 numbers a second.
+	leastLeap = 1 << 32
+
+	// A leap ends a multiple of leapPeriod, which is 4.8 hours, ahead of the clock. So two clusters that restore one
+	// backup at different times still issue different numbers.
+	leapPeriod = 1 << 34
+
+	// LongestLeap is the most that a restore skips after the known numbers.
+	LongestLeap = smallGap + leastLeap + leapPeriod
 )
 
 // SmallAt returns the small number of a wall time in Unix ns, or 0 for a clock that is evidently wrong.
@@ -46,7 +53,7 @@ func NextSmallBase(cluster, backup Issued, wall int64) uint64 {
 
 	clock := SmallAt(wall)
 	if need > clock+smallSlack {
-		return need + SmallLeap
+		return clock + (need+leastLeap-clock+leapPeriod-1)/leapPeriod*leapPeriod
 	}
 	return max(clock, need)
 }
