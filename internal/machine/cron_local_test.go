@@ -68,9 +68,9 @@ func TestStoredScheduleTakesEachLocalTimeOnceUnderAnyLeaders(t *testing.T) {
 				s.play(fmt.Sprintf("version 10\nat %v\ns open a 1000s\ns line jobs x %s UTC catchup=%d expire=5m\n", first*day+9*time.Hour, line, seed%3))
 
 				var got, want []time.Duration
-				for d := range time.Duration(days) {
+				for d := range days {
 					for _, at := range times {
-						want = append(want, (first+d)*day+mustDuration(t, at))
+						want = append(want, first*day+time.Duration(d)*day+mustDuration(t, at))
 					}
 				}
 				for len(got) < len(want) {

@@ -72,6 +72,10 @@ func (m *Machine) Exceed(n Numbers) {
 	}
 }
 
+// AssumeLargeNumbers prepares an empty state for a restore after which the numbers follow the clock as they do
+// below version.SmallNumbers.
+func (m *Machine) AssumeLargeNumbers(wall int64) { m.Incarnation = max(IncarnationAt(wall), 1) - 1 }
+
 // lastIncarnation is the highest incarnation of the state, or in the upper bits of one of its revisions.
 func (m *Machine) lastIncarnation() uint64 {
 	return max(m.Incarnation, m.beyond.incarnation, command.IncarnationOf(max(m.LastRev, m.beyond.rev)))

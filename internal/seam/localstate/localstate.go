@@ -33,6 +33,7 @@ type Position struct {
 	Leaderless bool
 	Unseeded   bool // the cluster serves nothing until Replica.SeedPieces has succeeded
 	FromClock  bool // its first state is empty, with numbers from the clock, so seeding it needs no store
+	BeganLarge bool // it was bootstrapped for a version without small numbers
 	Unused     bool // this node has led since the first state, and has taken no command but those of sessions and memory_bytes
 	Removed    bool // the node is leaving, and its replica no longer follows the log
 }

@@ -33,6 +33,10 @@ type Genesis struct {
 	// FromClock says that this first state is empty, and only takes its numbers from the clock. Otherwise it is in a
 	// backup store, and a leader without that must not start empty. It is not part of the hash either.
 	FromClock bool `msgpack:"k,omitempty"`
+
+	// Version is the cluster version at which the proposer would start the cluster without a backup. Builds below
+	// level 10 leave it out, and it is not part of the hash.
+	Version int `msgpack:"w,omitempty"`
 }
 
 // Hash names the cluster: SHA-256 over the canonical form. Every connection, log

@@ -174,6 +174,7 @@ func (p *Round) choose(ids []Identity) *Genesis {
 	return &Genesis{
 		Cluster: p.rules.Cluster, Nonce: p.nonce, Founder: p.rules.Self.ID,
 		Voters: seat(ids, p.rules.Seats()), Seeded: p.rules.Seeded != "", FromClock: p.rules.Seeded == forming.SeededByClock,
+		Version: p.rules.Version,
 	}
 }
 
