@@ -283,7 +283,7 @@ func TestKeySharesLetTheChainsOfAKeyAtItsShareOfMaxReadyGoOn(t *testing.T) {
 	require.Equal(t, command.OK, batch("small", command.NoHeadroom)().Code)
 
 	successors, refusal := untilRefused(batch("large", command.WorkHeadroom))
-	require.EqualValues(t, 140, successors)
+	require.EqualValues(t, 154, successors)
 	require.True(t, refusal.ConcernsOneKey())
 	require.Equal(t, command.OK, batch("small", command.NoHeadroom)().Code)
 }

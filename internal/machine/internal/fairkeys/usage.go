@@ -32,6 +32,14 @@ func (c *Account) Unstarted() uint64 {
 	return uint64(c.unstarted)
 }
 
+// Running counts the key's tasks that are with a worker. c may be nil.
+func (c *Account) Running() uint64 {
+	if c == nil {
+		return 0
+	}
+	return uint64(c.running)
+}
+
 // Usage returns that of one key. c may be nil.
 func (c *Account) Usage() Usage {
 	if c == nil {

@@ -26,39 +26,125 @@ func crowds(held, used, limit uint64, h command.Headroom) bool {
 	return held >= limit/64 && roomBeside(held, h) > limit-min(used, limit)
 }
 
-// refuseKey refuses a new task because of what its key holds already, or is OK. key may be empty.
-func (t *Table) refuseKey(q *queue, key string, h command.Headroom, tick bool) command.Result {
+// sharedLimit is a limit that is divided among keys. Snapshots store a ceiling's sizes in this order.
+type sharedLimit int
+
+const (
+	sharedMemory   sharedLimit = iota // Bounds.Memory
+	sharedMaxReady                    // the default MaxReady
+	sharedPending                     // Bounds.Pending
+	sharedLimits
+)
+
+// measure returns the size of tasks in the unit of the limit.
+func (l sharedLimit) measure(s fairkeys.Size) uint64 {
+	switch l {
+	case sharedMemory:
+		return footprint(s)
+	case sharedMaxReady:
+		return s[fairkeys.ByTasks]
+	default:
+		return s[fairkeys.ByWeight] - min(s[fairkeys.ByTasks]*taskRoom, s[fairkeys.ByWeight])
+	}
+}
+
+// held returns what a holder has of the limit. It includes running tasks, which may become ready again.
+func (l sharedLimit) held(u fairkeys.Usage) uint64 {
+	if l == sharedMemory {
+		return footprint(u.Unfinished) + footprint(u.Letters) + footprint(u.Expired)
+	}
+	return l.measure(u.Unfinished)
+}
+
+// crowdsLimit reports whether a holder with usage u takes too much of a limit.
+func (t *Table) crowdsLimit(q *queue, key string, u fairkeys.Usage, l sharedLimit, h command.Headroom) bool {
+	switch {
+	case l == sharedMemory:
+		return t.crowdsMemory(t.heldMemory(key, u), h)
+	case key == "":
+		return false
+	case l == sharedMaxReady:
+		most := q.settings.MaxReady
+		return most == queuesettings.DefaultMaxReady && crowds(q.keys().Find(key).Unstarted(), q.unstarted(), most, h)
+	default:
+		held := l.held(u)
+		return held > 0 && crowds(held, q.pending, t.limit.Pending, command.NoHeadroom) // headroom has widened this limit
+	}
+}
+
+// keyCheck checks the new tasks of one submit against what their keys hold already.
+type keyCheck struct {
+	table    *Table
+	queue    *queue
+	headroom command.Headroom
+	ticks    bool
+
+	crowding map[string]fairkeys.Size // the tasks so far of each key that only its ceiling admits
+	refusal  command.Result           // the first, or OK
+}
+
+// add checks the next task. repeated says that the previous one had the same key.
+func (k *keyCheck) add(s *command.TaskSpec, repeated bool) {
+	earlier, crowding := k.crowding[s.FairKey]
+	if k.refusal.Code != command.OK || (repeated && !crowding) {
+		return
+	}
+
+	k.refusal, crowding = k.table.refuseKey(k.queue, s.FairKey, k.headroom, k.ticks, earlier)
+	if !crowding {
+		return
+	}
+	if k.crowding == nil {
+		k.crowding = map[string]fairkeys.Size{}
+	}
+	earlier[fairkeys.ByTasks]++
+	earlier[fairkeys.ByWeight] += uint64(len(s.Payload)+len(s.Carry)) + taskRoom
+	k.crowding[s.FairKey] = earlier
+}
+
+// refuseKey refuses a new task because of what its key holds already, or is OK. key may be empty. crowding says that
+// only the key's ceiling admits the task; see belowCeiling for earlier.
+func (t *Table) refuseKey(q *queue, key string, h command.Headroom, tick bool, earlier fairkeys.Size) (_ command.Result, crowding bool) {
 	if !t.sharesDead() {
-		return command.Result{}
+		return command.Result{}, false
 	}
 
 	u := q.usageOf(key)
 	if r := t.refuseForDead(q, key, u.Letters, tick); r.Code != command.OK {
-		return r
+		return r, false
 	}
-	if held := t.heldMemory(key, u); t.crowdsMemory(held, h) {
-		return table.Full(command.BoundMemory, command.KeyBytesText+holderText(key)+keyShareAdvice, held)
+	for l := range sharedLimits {
+		if !t.crowdsLimit(q, key, u, l, h) {
+			continue
+		}
+		if h == command.NoHeadroom || !q.belowCeiling(key, u, l, earlier) {
+			return l.refusal(q, key, u), false
+		}
+		crowding = true
 	}
-	return t.refuseBacklog(q, key, h)
+	return command.Result{}, crowding
 }
 
-// refuseBacklog is refuseKey for the limits on the unfinished tasks of a queue.
-func (t *Table) refuseBacklog(q *queue, key string, h command.Headroom) command.Result {
-	c := q.keys().Find(key)
-	if c == nil || !t.sharesDead() {
-		return command.Result{}
+func (l sharedLimit) refusal(q *queue, key string, u fairkeys.Usage) command.Result {
+	switch l {
+	case sharedMemory:
+		return table.Full(command.BoundMemory, command.KeyBytesText+holderText(key)+keyShareAdvice, l.held(u))
+	case sharedMaxReady:
+		what := command.KeyFullText + `"` + key + `" that are not started` + keyShareAdvice
+		return table.Full(command.BoundKeyBacklog, what, q.keys().Find(key).Unstarted())
+	default:
+		return table.Full(command.BoundPending, command.KeyBytesText+holderText(key)+keyShareAdvice, l.held(u))
+	}
+}
+
+// crowdsBacklog reports whether a key takes too much of a limit on the unfinished tasks of its queue.
+func (t *Table) crowdsBacklog(q *queue, key string) bool {
+	if !t.sharesDead() {
+		return false
 	}
 
-	if q.settings.MaxReady == queuesettings.DefaultMaxReady && crowds(c.Unstarted(), q.unstarted(), q.settings.MaxReady, h) {
-		return table.Full(command.BoundKeyBacklog, command.KeyFullText+`"`+key+`" that are not started`+keyShareAdvice, c.Unstarted())
-	}
-
-	size := c.Usage().Unfinished
-	bytes := size[fairkeys.ByWeight] - min(size[fairkeys.ByTasks]*taskRoom, size[fairkeys.ByWeight])
-	if crowds(bytes, q.pending, t.limit.Pending, command.NoHeadroom) { // headroom has widened this limit
-		return table.Full(command.BoundPending, command.KeyBytesText+holderText(key)+keyShareAdvice, bytes)
-	}
-	return command.Result{}
+	u := q.usageOf(key)
+	return t.crowdsLimit(q, key, u, sharedMaxReady, command.NoHeadroom) || t.crowdsLimit(q, key, u, sharedPending, command.NoHeadroom)
 }
 
 // heldMemory estimates the memory of a holder. Tasks without a key count only once many are dead: a program without
@@ -71,7 +157,7 @@ func (t *Table) heldMemory(key string, u fairkeys.Usage) uint64 {
 	return dead + footprint(u.Unfinished)
 }
 
-// crowdsMemory is crowds for Bounds.Memory. Only the accepted work of a very large holder is refused.
+// crowdsMemory is crowds for Bounds.Memory. Accepted work crowds it only if its holder is very large.
 func (t *Table) crowdsMemory(held uint64, h command.Headroom) bool {
 	least := t.limit.Memory / 64
 	if h != command.NoHeadroom {
@@ -99,6 +185,7 @@ func (t *Table) errorsCrowd(x *task) bool {
 // keyFull returns a function that reports whether a limit of a key of the queue refuses its submits.
 func (t *Table) keyFull(q *queue) func(*fairkeys.Account) bool {
 	return func(c *fairkeys.Account) bool {
-		return c.Full(t.countsDead(t.limit.Dead)) || t.refuseKey(q, c.Key, command.NoHeadroom, false).ConcernsOneKey()
+		refusal, _ := t.refuseKey(q, c.Key, command.NoHeadroom, false, fairkeys.Size{})
+		return c.Full(t.countsDead(t.limit.Dead)) || refusal.ConcernsOneKey()
 	}
 }
