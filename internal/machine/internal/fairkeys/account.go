@@ -105,9 +105,6 @@ func (all *Keys) Open(key string) *Account {
 	}
 
 	c := &Account{Key: key, keys: all}
-	for pool := range c.held {
-		c.held[pool].account = c
-	}
 	all.byKey[key] = c
 	all.countBytes(AccountMemory + int64(len(key)))
 	return c

@@ -37,10 +37,9 @@ type Size [measures]uint64
 
 // holding is the finished tasks of one key in one pool.
 type holding struct {
-	account *Account
-	tasks   taskstore.List // the oldest first
-	size    Size
-	place   [measures]int32 // in holdings.largest
+	tasks taskstore.List // the oldest first
+	size  Size
+	place [measures]int32 // in holdings.largest
 }
 
 // holdings is what all keys of a queue hold in one pool.
@@ -52,7 +51,8 @@ type holdings struct {
 // rankedHolding orders holdings by one measure, the largest first.
 type rankedHolding struct {
 	*holding
-	by Measure
+	account *Account
+	by      Measure
 }
 
 func (h rankedHolding) Less(o rankedHolding) bool {
@@ -87,7 +87,7 @@ func (c *Account) CountHeld(pool int, n int64, weight uint64) {
 		case was:
 			all.largest[by].Remove(int(h.place[by]))
 		case is:
-			all.largest[by].Push(rankedHolding{h, Measure(by)})
+			all.largest[by].Push(rankedHolding{h, c, Measure(by)})
 		}
 	}
 }
