@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -264,7 +265,7 @@ func (w *clerk) audit(t *rapid.T) {
 		var res command.TaskResult
 		require.NoError(t, command.Decode(r.Body, &res))
 		x := w.known[id]
-		require.Equal(t, x.ended, res.State != "ready" && res.State != "scheduled" && res.State != "running", "task %d is %s", id, res.State)
+		require.Equal(t, x.ended, !slices.Contains([]string{"ready", "waiting", "scheduled", "running"}, res.State), "task %d is %s", id, res.State)
 		require.Equal(t, x.owner != 0, res.State == "running", "task %d is %s", id, res.State)
 		for _, claim := range x.claims {
 			require.False(t, seen[claim], "T1: two tasks had claim %d", claim)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -35,12 +36,13 @@ func TestFlappingLeadersFreeDeadSessionsAndKeepLiveOnes(t *testing.T) {
 		require.NoError(t, err)
 		_, err = c.Node(4).Mutex("dead").Lock(t.Context())
 		require.NoError(t, err)
+		base := numbertest.Base(t, c.Node(3))
 		c.Kill(4)
 		died := time.Now()
 		freed := make(chan time.Duration, 1)
 		go func() {
 			h, err := c.Node(3).Mutex("dead").Lock(context.Background())
-			if err == nil && h.Token() == 2 {
+			if err == nil && h.Token() == base+2 {
 				freed <- time.Since(died)
 			}
 			close(freed)

@@ -118,8 +118,11 @@ func (s section) records(fields []*field) (most int) {
 }
 
 func sectionsOf(state []byte) (all []section) {
-	const headerFields, lengthBytes = 8, 8
-	at := 1
+	const lengthBytes = 8
+	at, headerFields := 1, 8
+	if state[0] >= version.SmallNumbers {
+		headerFields++
+	}
 	for range headerFields {
 		_, n := binary.Uvarint(state[at:])
 		at += n

@@ -195,6 +195,9 @@ func (r *reader) queue(name string) {
 		var page command.TaskList
 		r.query(q, &page)
 		for _, t := range page.Tasks {
+			if t.State == "waiting" && t.OrderKey+t.Details.FairKey != "" { // as below version.OneReadyState, if a key holds it back
+				t.State = "ready"
+			}
 			r.note(fmt.Sprint("task ", t.ID), name, t.State, t.Attempts, t.Lost, t.Priority, t.OrderKey, t.Unique, t.Submitted, t.Own,
 				t.Err, crc32.ChecksumIEEE(t.Value), len(t.Payload), crc32.ChecksumIEEE(t.Payload))
 		}

@@ -32,6 +32,7 @@ var exceptions = []exception{
 	{[]string{"fields.go"}, []string{"&t.blames"}, "only versions 1 to 4 add to it"},
 	{[]string{"q.keys().Write("}, []string{"k.Uint64(new(uint64))", "k.Count(0)"}, "a queue without fair keys writes constant zeros"},
 	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
+	{[]string{"numbers.go"}, []string{"&m.beyond."}, "only a backup on its way into a cluster has it"},
 	{[]string{"bucket.go"}, []string{"k.Uint64(&b.at)"}, "only versions 1 and 2 write it in this way"},
 }
 
