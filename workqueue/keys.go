@@ -82,7 +82,12 @@ func (q *queue) ResumeKey(ctx context.Context, key string) error {
 // DeleteKey removes all that a durable queue has of one [FairKey]: its stored schedules, its tasks in every state with
 // their results and unique keys, its override and its pause. Unfinished tasks are cancelled first, so tasks that wait
 // for them are dead. It returns when the handlers of the key's running tasks have returned, and also removes what
-// they have submitted under the key meanwhile.
+// they have submitted to this queue under the key meanwhile. That includes a Submit or a transaction that has returned
+// an unknown outcome to its handler.
+//
+// It need not wait for a handler whose node has lost its session, or that ignores its cancellation for a whole Lease.
+// Those count as other producers. So does a submit that is still running when its handler returns, and one that is
+// unanswered when a worker of the API reports its task.
 //
 // It does not block submits, and may leave the tasks of other producers, so stop those first. It works in
 // parts; after an error, call it again. The rest of the key's tasks do not start for 30 s after a part.

@@ -19,4 +19,7 @@ type Submission struct {
 	Refused func(command.Result) error
 	// Stripped, if not nil, is called if the transaction has no room for Task.Carry and drops it.
 	Stripped func()
+	// Unknown, if not nil, is called before the transaction or its Retry returns err, an unknown outcome. Each queue
+	// is told once, with all its tasks.
+	Unknown func(tasks []command.TaskSpec, err error)
 }

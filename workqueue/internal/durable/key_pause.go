@@ -35,10 +35,9 @@ func PauseKey(j *executor.Job, d time.Duration) {
 	}
 }
 
-// reportClosed reports the end of an attempt. If that pauses its key, the claims of the key that wait on this node
-// go back behind it. h.mu is held.
-func (h *hand) reportClosed(c *claim, e command.End) {
-	h.report(e)
+// beginPause follows the report of an attempt's end. If that pauses its key, the claims of the key that wait on this
+// node go back. h.mu is held.
+func (h *hand) beginPause(c *claim, e command.End) {
 	if e.PauseKey == 0 {
 		return
 	}

@@ -261,5 +261,6 @@ func (h *hand) repaid(l *loan, said *command.End) {
 		l.tell()
 	}
 	c.addProgress(&end)
-	h.reportClosed(c, end)
+	h.report(end)
+	h.beginPause(c, end)
 }

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -19,7 +20,22 @@ func (b *submitter) land(f *flight, r *reply, part int) {
 	if r.err == nil {
 		b.countRefusal(r.results[part])
 	}
+	f.settle()
 	deliver(f.subs, r, part)
+}
+
+// unsettled reports whether the ends of some fair key wait for a flight that is detached.
+func (f *flight) unsettled() bool {
+	return slices.ContainsFunc(f.subs, func(s *submission) bool { return s.settled != nil })
+}
+
+// settle releases the ends that wait for a flight, which is detached and can no longer commit.
+func (f *flight) settle() {
+	for _, s := range f.subs {
+		if s.settled != nil {
+			s.settled()
+		}
+	}
 }
 
 // countRefusal updates the metrics if an answer is a refusal by the cap of a fair key.
@@ -30,10 +46,14 @@ func (b *submitter) countRefusal(res command.Result) {
 }
 
 // landLate lands the flights of a command whose outcome is unknown. Their callers return at once, but the
-// flights keep their room for as long as the command uses capacity. No sender waits for that.
+// flights keep their room for as long as the command uses capacity, and stay unsettled for as long as it may commit.
+// No sender waits for that.
 func (e *Engine) landLate(all []*flight, r *reply) {
 	for i, f := range all {
 		f.submitter.mu.Lock()
+		for _, s := range f.subs {
+			s.markUnsettled()
+		}
 		f.submitter.detach(f)
 		f.submitter.mu.Unlock()
 		deliver(f.subs, r, i)
@@ -43,6 +63,13 @@ func (e *Engine) landLate(all []*flight, r *reply) {
 		answered := outcome.AwaitLate(e.Ctx, r.err)
 		for _, f := range all {
 			f.submitter.freeLate(f, answered)
+		}
+
+		if i := slices.IndexFunc(all, (*flight).unsettled); i >= 0 && !answered {
+			all[i].submitter.queue.outwaitStrays(command.OpSubmit)
+		}
+		for _, f := range all {
+			f.settle()
 		}
 	})
 }
