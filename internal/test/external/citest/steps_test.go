@@ -138,8 +138,7 @@ func TestAReleaseCheckResumesOnTheSameCommit(t *testing.T) {
 			[ ! -e "$TOP/repaired" ] || return 0
 			trap 'touch "$tmp/stopped" && touch "$TOP/stopped"' EXIT
 			until [ -e "$TOP/linted" ]; do sleep 0.1; done
-			echo soaking
-			sleep 600
+			sh -c 'echo soaking && exec sleep 600' # Bash can lose a signal while it starts a command
 		}`)
 	first := proc.Start(t, r.command("exec bash .ci/release-check"))
 	require.NoError(t, first.Await("soaking"))
