@@ -38,7 +38,7 @@ func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 		b.restore, // early, because it replaces most tables
 		b.clockJumps,
 		b.erasureRounds,                // early, because a round drops history
-		b.cutRetention, b.omittedError, // early, because their low limits would drop results and history
+		b.cutRetention, b.omittedError, b.ceiling, // early, because their low limits would drop results and history
 		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
 		b.keys, b.counters, b.onceKeys, b.limiters,
 		b.queues, b.tasks, b.lostTasks, b.suspectTasks, b.deadLetters, b.fairTasks, b.groups, b.openSweeps, b.supersededTask, b.schedules,

@@ -33,6 +33,7 @@ var exceptions = []exception{
 	{[]string{"q.keys().Write("}, []string{"k.Uint64(new(uint64))", "k.Count(0)"}, "a queue without fair keys writes constant zeros"},
 	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
 	{[]string{"numbers.go"}, []string{"&m.beyond."}, "only a backup on its way into a cluster has it"},
+	{[]string{"history_erasure.go"}, []string{"&e.underWay"}, "the round would go on after the state is read, and change its history"},
 	{[]string{"bucket.go"}, []string{"k.Uint64(&b.at)"}, "only versions 1 and 2 write it in this way"},
 }
 

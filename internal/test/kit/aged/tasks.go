@@ -264,6 +264,20 @@ func (b *builder) omittedError() {
 	b.do(b.app, command.OpBounds, &command.Bounds{Memory: defaultMemory})
 }
 
+// ceiling leaves a fair key whose handler has submitted while the key crowded the memory.
+func (b *builder) ceiling() {
+	if b.version < version.DeadShares {
+		return
+	}
+
+	const queue, defaultMemory = "aged/ceiling", 1 << 40
+	b.submit(queue, command.TaskSpec{FairKey: "large", Payload: make([]byte, 200_000)})
+	b.do(b.app, command.OpBounds, &command.Bounds{Memory: uint64(b.m.Size()) * 4 / 3})
+	successor := &command.Submit{Queue: queue, Tasks: []command.TaskSpec{{FairKey: "large"}}}
+	b.add(b.app, command.OpSubmit, successor).Headroom = command.WorkHeadroom
+	b.do(b.app, command.OpBounds, &command.Bounds{Memory: defaultMemory})
+}
+
 func (b *builder) derivedMemory() {
 	if b.version >= version.DerivedMemory {
 		b.do(b.app, command.OpDeriveMemory, &command.DeriveMemory{Bytes: 1 << 39})
