@@ -17,7 +17,8 @@
 // # Submits under overload
 //
 // A queue's outbox is a flow.Gate: while callers give up in flight, it sends the newest submissions first,
-// so concurrent submits have no order. If a flight is refused as a whole, its submissions are sent again
+// so concurrent submits have no order. Otherwise their fair keys take turns (see turns).
+// If a flight is refused as a whole, its submissions are sent again
 // to be judged separately. A full queue's refusal also answers the submissions that were waiting by then
 // (see fullness). A submit with a OnceKey is a command of its own.
 //

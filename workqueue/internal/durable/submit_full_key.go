@@ -115,21 +115,21 @@ func (k *fullKey) end(c *keyCall, err error, abandoned bool, now time.Duration) 
 	k.serve(now, abandoned)
 }
 
-// soleKey returns the fair key of all tasks of s, if its answer depends only on the room that they find.
-func (s *submission) soleKey() (key string, ok bool) {
+// commonKey returns the fair key of all tasks of s, if they have the same.
+func (s *submission) commonKey() (key string, ok bool) {
 	key = s.tasks[0].FairKey
 	for i := range s.tasks {
 		if s.tasks[i].FairKey != key {
 			return "", false
 		}
 	}
-	return key, s.needsOnlyRoom()
+	return key, true
 }
 
 // enterByKey is enter, except that a submission to a full key first waits for its turn.
 func (b *submitter) enterByKey(ctx context.Context, s *submission) ([]queuetype.TaskID, error) {
-	key, ok := s.soleKey()
-	if !ok {
+	key, ok := s.commonKey()
+	if !ok || !s.needsOnlyRoom() { // only an answer that depends on room alone can be shared
 		return b.enter(ctx, s)
 	}
 

@@ -95,6 +95,7 @@ func (b *submitter) free(f *flight, answered bool, now time.Duration) {
 	b.aloftBytes -= f.size
 	for _, s := range f.subs {
 		b.aloft -= s.weight()
+		b.turns.free(s)
 		if answered {
 			b.outbox.Done(s.parcel, !s.left, now)
 		} else {
