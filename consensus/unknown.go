@@ -27,7 +27,7 @@ type call struct {
 	Settle []func()                               // run once the answer has arrived
 	Judge  func(command.Result) (any, error)      // turns the answer into the call's result
 	Undone bool                                   // the call is being withdrawn, so nobody needs to ask
-	Late   <-chan bool                            // see outcome.AwaitLate
+	Late   func(context.Context) (answered bool)  // see outcome.AwaitLate
 }
 
 func (e *UnknownError) state() *call { return hidden.Of(&e.hiddenCall) }

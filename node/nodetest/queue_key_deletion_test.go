@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -99,4 +100,44 @@ func TestDeleteKeyRemovesASuccessorThatItsHandlerHasAbandoned(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAbandonedTransactionOverTwoQueuesHoldsUpNeither(t *testing.T) {
+	testsize.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		far := c.Node((c.Index(c.WaitLeader(t.Context())) + 1) % 3)
+		key, done := workqueue.FairKey("tenant"), func(context.Context, *workqueue.Task[string]) error { return nil }
+		var queues []*workqueue.Queue[string]
+		for _, name := range []string{"mail", "audit"} {
+			q, err := workqueue.Open[string](far, name, workqueue.Config{})
+			require.NoError(t, err)
+			go func() { _ = q.Handle(t.Context(), done, workqueue.Workers{}) }()
+			queues = append(queues, q)
+		}
+		_, err := far.KV("").Put(t.Context(), "opens the session", nil)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		c.SetLinks(memnet.Rule{Delay: 40 * time.Millisecond})
+		time.Sleep(5 * time.Second)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		_, err = far.KV("").Txn(ctx, func(tx *kv.Tx) error {
+			for _, q := range queues {
+				if _, err := q.Submit(ctx, "abandoned", key, workqueue.InTx(tx)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		require.ErrorIs(t, err, consensus.ErrUnknown)
+
+		for _, q := range queues {
+			id, err := q.Submit(t.Context(), "next", key)
+			require.NoError(t, err)
+			_, err = q.Wait(limited(t), id)
+			require.NoError(t, err)
+		}
+	})
 }
