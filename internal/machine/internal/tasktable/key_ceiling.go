@@ -67,7 +67,7 @@ func (t *Table) reviewCeilings(q *queue, tasks []command.TaskSpec, h command.Hea
 			switch {
 			case !t.crowdsLimit(q, key, u, l, command.WorkHeadroom):
 				c.sizes[l] = 0
-			case c.sizes[l] == 0 && h != command.NoHeadroom:
+			case c.sizes[l] == 0 && h != command.NoHeadroom && u.Unfinished[fairkeys.ByTasks] > 0: // see dropIdleCeiling
 				c.sizes[l] = l.held(u)
 			}
 		}

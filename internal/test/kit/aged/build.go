@@ -37,7 +37,7 @@ func build(clusterVersion int, thin bool) (*machine.Machine, error) {
 		b.bootstrap,
 		b.restore, // early, because it replaces most tables
 		b.clockJumps,
-		b.erasureRounds,                // early, because a round drops history
+		b.erasureRounds,                           // early, because a round drops history
 		b.cutRetention, b.omittedError, b.ceiling, // early, because their low limits would drop results and history
 		b.locks, b.semaphores, b.elections, b.fences, b.reservations,
 		b.keys, b.counters, b.onceKeys, b.limiters,
