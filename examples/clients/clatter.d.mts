@@ -190,7 +190,7 @@ declare class Session {
     /** @param {Message} request */
     reserve(request: Message): Promise<Task | undefined>;
     /**
-     * Ends an attempt. Unless the worker is stopping or the agent refuses, it waits for the next task in the same call.
+     * Ends an attempt. Unless the worker is stopping, it waits for the next task in the same call.
      * @param {Task} task @param {Message} end @param {Message} request
      */
     finishAndReserve(task: Task, end: Message, request: Message): Promise<Task | undefined>;
