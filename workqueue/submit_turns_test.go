@@ -94,3 +94,35 @@ func TestLargeSubmitGetsItsTurnAmongOtherKeys(t *testing.T) {
 		assert.Greater(t, ratio, 0.2, "%+v", others)
 	}
 }
+
+// One refusal answers all that waited before it, which must not wait for the turns of their keys.
+func TestFullQueueRefusesManyKeysWithinAFewRoundTrips(t *testing.T) {
+	testsize.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, c := t.Context(), nodetest.New(t, 3)
+		q, err := workqueue.Open[int](c.Node((c.Index(c.WaitLeader(ctx))+1)%3), "jobs", workqueue.Config{MaxReady: 100})
+		require.NoError(t, err)
+		_, err = q.SubmitSlice(ctx, make([]int, 100))
+		require.NoError(t, err)
+		c.SetLinks(memnet.Rule{Delay: 10 * time.Millisecond})
+		const roundTrip = 40 * time.Millisecond
+
+		var late atomic.Int64
+		var callers sync.WaitGroup
+		for range 50 {
+			for key := range 50 {
+				callers.Go(func() {
+					began := time.Now()
+					_, err := q.SubmitSlice(ctx, make([]int, 20), workqueue.FairKey(fmt.Sprint(key)))
+					assert.ErrorIs(t, err, workqueue.ErrFull)
+					if time.Since(began) > 5*roundTrip {
+						late.Add(1)
+					}
+				})
+			}
+			time.Sleep(roundTrip / 4)
+		}
+		callers.Wait()
+		assert.Zero(t, late.Load())
+	})
+}

@@ -67,6 +67,11 @@ func (u *fullness) note(f *flight, r *reply, part int, now time.Duration) {
 	}
 }
 
+// holdsBack reports whether s has to wait because it would probably be refused, and the tasks aloft ask already.
+func (u *fullness) holdsBack(s *submission, aloft int, now time.Duration) bool {
+	return u.recent(now) && aloft >= u.window && u.resembles(s)
+}
+
 // covers reports whether the refusal is a true answer to s.
 func (u *fullness) covers(s *submission) bool { return s.number <= u.entered && u.resembles(s) }
 

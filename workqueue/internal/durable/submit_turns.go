@@ -115,7 +115,11 @@ func (b *submitter) nextWaiting(now time.Duration) *submission {
 		return w.Call
 	}
 	l, _ := b.turns.waiting.Front().Value.(*keyLine)
-	return b.nextOf(l, now)
+	s := b.nextOf(l, now)
+	if b.full.holdsBack(s, b.aloft, now) {
+		return w.Call // a refusal answers the oldest of all keys, which need no turn for that
+	}
+	return s
 }
 
 // nextOf returns the submission that a waiting key sends next. b.mu is held.
