@@ -41,14 +41,11 @@
 //	fencetable    fences and the runs at them; waits.go has the requests that they share with locks
 //	tasktable     queues and tasks
 //	crontable     schedules
-//	cronrunner    the commands that tick and control schedules
 //	fairkeys      the counts, limits and pauses of the fair keys of tasks
 //	queuesettings defaults and overrides of queues
 //	taskstore     tasks by ID, with their lists and alarms; packs those that wait
-//	tasklog       the errors, progress and lost workers of a task
 //	uniquekeys    the unique keys of tasks, and their windows
 //	readers       the workers that cannot decode a task
-//	keptkeys      the keys that a finished task keeps
 //	payloadtext   the search in payloads
 //	limittable    rate limiters
 //	oncetable     the results of calls that carry a once key

@@ -32,11 +32,6 @@ func (t *Table) putCronGrowth(c *command.PutCron) uint64 {
 	return more
 }
 
-// TickCrons carries out the command. admit refuses a submit for which the state has no memory.
-func (t *Table) TickCrons(a *table.Step, c *command.TickCrons, admit func(*command.Submit) command.Result) command.Result {
-	return t.cronRunner().TickCrons(a, c, admit)
-}
-
 // backdate makes a tick the submit time of its new task. A task that is late has still been ready only since now.
 func (x *task) backdate(a *table.Step, tick int64) {
 	x.submitted = tick

@@ -3,17 +3,16 @@ package tasktable
 import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
-	"github.com/clatter-go/clatter/internal/machine/internal/tasklog"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 // From version 2 on a task records, for people, when it started and ended, its recent errors and
 // the progress that its handler reports. No rule depends on those.
 
-func (x *task) logged() *tasklog.Log {
+func (x *task) logged() *attemptLog {
 	more := x.extra()
 	if more.log == nil {
-		more.log = &tasklog.Log{}
+		more.log = &attemptLog{}
 	}
 	return more.log
 }

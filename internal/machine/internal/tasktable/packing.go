@@ -11,7 +11,6 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
-	"github.com/clatter-go/clatter/internal/machine/internal/tasklog"
 	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
 )
@@ -214,7 +213,7 @@ func (c *taskCopy) decodeExtras(head uint64, largeCarry string) {
 		c.ties.packedFields(k)
 	}
 	if head&hasLog != 0 && !c.skims {
-		m.log = new(tasklog.Log)
+		m.log = new(attemptLog)
 		m.log.Fields(k)
 	}
 }

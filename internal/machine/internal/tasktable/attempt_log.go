@@ -1,6 +1,4 @@
-// Package tasklog keeps what a task records of its attempts: its recent errors, the progress that its handler
-// reports, and the workers that it has lost. Package tasktable decides what follows from a loss.
-package tasklog
+package tasktable
 
 import (
 	"slices"
@@ -17,15 +15,15 @@ const (
 	maxNote        = 256 // bytes of TaskProgress.Note
 )
 
-// Log is kept only for tasks that have failed or reported progress.
-type Log struct {
+// attemptLog is kept only for tasks that have failed or reported progress.
+type attemptLog struct {
 	Failures []command.TaskFailure // the oldest first
 	Progress command.TaskProgress
-	Losses   *Losses // kept here because every loss is also a failure
+	Losses   *lossRecord // kept here because every loss is also a failure
 }
 
 // Fields codes it for a snapshot.
-func (l *Log) Fields(k *codec.Coder) {
+func (l *attemptLog) Fields(k *codec.Coder) {
 	codec.List(k, &l.Failures)
 	l.Progress.Fields(k)
 	if k.Has(version.Fifth) && codec.Optional(k, &l.Losses) {
@@ -34,7 +32,7 @@ func (l *Log) Fields(k *codec.Coder) {
 }
 
 // Size returns about the bytes of a log, which may be nil.
-func (l *Log) Size() uint64 {
+func (l *attemptLog) Size() uint64 {
 	if l == nil {
 		return 0
 	}
@@ -47,7 +45,7 @@ func (l *Log) Size() uint64 {
 }
 
 // AddFailure records the error of an attempt. It replaces the oldest one if the log is full or memory is short.
-func (l *Log) AddFailure(f command.TaskFailure, short bool) {
+func (l *attemptLog) AddFailure(f command.TaskFailure, short bool) {
 	if len(l.Failures) >= maxFailures || (len(l.Failures) > 0 && short) {
 		l.Failures = slices.Delete(l.Failures, 0, 1)
 	}
@@ -56,7 +54,7 @@ func (l *Log) AddFailure(f command.TaskFailure, short bool) {
 }
 
 // SetProgress records what a handler has reported.
-func (l *Log) SetProgress(p command.TaskProgress) {
+func (l *attemptLog) SetProgress(p command.TaskProgress) {
 	p.Note = table.Prefix(p.Note, maxNote)
 	l.Progress = p
 }

@@ -1,4 +1,4 @@
-package cronrunner
+package tasktable
 
 import (
 	"slices"
@@ -9,12 +9,12 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// Tick carries out a Cron command. At cluster version 1 its CronRequest is zero.
-func (t Runner) Tick(a *table.Step, s *table.Session, c *command.Cron) command.Result {
+// tickCron carries out a Cron command. At cluster version 1 its CronRequest is zero.
+func (t *Table) tickCron(a *table.Step, s *table.Session, c *command.Cron) command.Result {
 	if why := c.Problem(); why != "" {
 		return table.Invalid(why)
 	}
-	e := t.Queues.Schedule(c.Queue, c.Name)
+	e := t.cron(c.Queue, c.Name)
 	switch {
 	case c.Remove && e != nil:
 		e.Remove()
@@ -22,11 +22,10 @@ func (t Runner) Tick(a *table.Step, s *table.Session, c *command.Cron) command.R
 	case c.Remove:
 		return command.Result{}
 	case c.New && len(c.Ticks) == 0:
-		crons, r := t.Queues.RoomForSchedule(c.Queue, c.Name)
-		if r.Code != command.OK {
+		if r := t.makeRoomForCron(c.Queue, c.Name); r.Code != command.OK {
 			return r
 		}
-		return cronAnswer(a, crons.Register(a, s, c), command.OK, nil)
+		return cronAnswer(a, t.queues[c.Queue].crons.Register(a, s, c), command.OK, nil)
 	case e == nil || e.Template() != nil: // removed or stored: whoever still runs it is to stop
 		return command.Result{Code: command.NotFound}
 	}
@@ -61,7 +60,7 @@ func cronAnswer(a *table.Step, e *crontable.Schedule, code command.Code, ids []c
 }
 
 // submitTicks submits the tasks of a schedule, or the first of them if there is no room for all.
-func (t Runner) submitTicks(a *table.Step, e *crontable.Schedule, c *command.Cron) command.Result {
+func (t *Table) submitTicks(a *table.Step, e *crontable.Schedule, c *command.Cron) command.Result {
 	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.Last || last > a.Wall || e.Repeats(&c.LocalTicks) {
 		return cronAnswer(a, e, command.Conflict, nil)
 	}
@@ -71,20 +70,20 @@ func (t Runner) submitTicks(a *table.Step, e *crontable.Schedule, c *command.Cro
 		e.Advance(sent, &c.LocalTicks)
 		return cronAnswer(a, e, command.OK, nil)
 	}
-	t.Queues.FreeExpiredKeys(a, c.Queue, c.Tasks)
+	t.FreeExpiredKeys(a, c.Queue, c.Tasks)
 	submit := &command.Submit{Queue: c.Queue, Tasks: c.Tasks}
-	r := t.Queues.CheckTicks(a, submit)
+	r := t.checkSubmit(a, submit, true)
 	// Who has missed more ticks than the queue may hold would never get them in at once.
 	for r.Code == command.Full && len(submit.Tasks) > 1 {
 		submit.Tasks = submit.Tasks[:len(submit.Tasks)/2]
-		r = t.Queues.CheckTicks(a, submit)
+		r = t.checkSubmit(a, submit, true)
 	}
 	if r.Code != command.OK {
 		return r
 	}
 	e.Last = int64(c.Ticks[len(submit.Tasks)-1])
 	e.Advance(sent, &c.LocalTicks)
-	done := t.Queues.EnqueueRuns(a, e, c.Ticks, submit)
+	done := t.enqueueRuns(a, e, c.Ticks, submit)
 	if a.ClusterVersion >= version.Third {
 		e.Next = c.Next
 		for i := range done.IDs {

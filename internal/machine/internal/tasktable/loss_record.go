@@ -1,4 +1,4 @@
-package tasklog
+package tasktable
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// Losses describes the workers that a task has lost in a row, beyond the count of those that were charged to it.
-type Losses struct {
-	Absences  []*Absence
+// lossRecord describes the workers that a task has lost in a row, beyond the count of those that were charged to it.
+type lossRecord struct {
+	Absences  []*absence
 	Since     uint64 // cluster time of the last claim, loss or end of a long probation
 	Longest   uint64 // ns from claim to loss, of all attempts but the first
 	Uncharged bool   // the first loss was shared, so the count does not include it
@@ -22,7 +22,7 @@ type Losses struct {
 }
 
 // Fields codes it for a snapshot.
-func (l *Losses) Fields(k *codec.Coder) {
+func (l *lossRecord) Fields(k *codec.Coder) {
 	k.ClusterTime(&l.Since)
 	k.Uint64(&l.Longest)
 	k.Bool(&l.Uncharged)
@@ -35,7 +35,7 @@ func (l *Losses) Fields(k *codec.Coder) {
 
 	for i, n := 0, k.Count(len(l.Absences)); i < n && k.Err == nil; i++ {
 		if k.Reading {
-			l.Absences = append(l.Absences, &Absence{})
+			l.Absences = append(l.Absences, &absence{})
 		}
 		b := l.Absences[i]
 		k.String(&b.Node)
@@ -45,7 +45,7 @@ func (l *Losses) Fields(k *codec.Coder) {
 }
 
 // size returns about the bytes of l, which may be nil.
-func (l *Losses) size() int {
+func (l *lossRecord) size() int {
 	if l == nil {
 		return 0
 	}
@@ -57,29 +57,29 @@ func (l *Losses) size() int {
 	return n
 }
 
-// Absence is a loss that may turn out to be an outage.
-type Absence struct {
+// absence is a loss that may turn out to be an outage.
+type absence struct {
 	Node  string
 	Boot  uint64
 	Claim command.Token
-	Task  command.TaskID // set by Absences.Add
+	Task  command.TaskID // set by absences.Add
 
-	place int // in Absences
+	place int // in absences
 }
 
 // Less is for [table.Heap].
-func (b *Absence) Less(o *Absence) bool {
+func (b *absence) Less(o *absence) bool {
 	return cmp.Or(cmp.Compare(b.Boot, o.Boot), cmp.Compare(b.Claim, o.Claim)) < 0
 }
 
 // SetIndex is for [table.Heap].
-func (b *Absence) SetIndex(i int) { b.place = i }
+func (b *absence) SetIndex(i int) { b.place = i }
 
-// Absences has the absences of all tasks by node, the earliest boot first.
-type Absences map[string]table.Heap[*Absence]
+// absences has the absences of all tasks by node, the earliest boot first.
+type absences map[string]table.Heap[*absence]
 
 // Add indexes an absence of a task.
-func (all Absences) Add(task command.TaskID, b *Absence) {
+func (all absences) Add(task command.TaskID, b *absence) {
 	b.Task = task
 	ofNode := all[b.Node]
 	ofNode.Push(b)
@@ -87,7 +87,7 @@ func (all Absences) Add(task command.TaskID, b *Absence) {
 }
 
 // Remove undoes Add.
-func (all Absences) Remove(b *Absence) {
+func (all absences) Remove(b *absence) {
 	ofNode := all[b.Node]
 	ofNode.Remove(b.place)
 	all[b.Node] = ofNode

@@ -1,4 +1,4 @@
-package cronrunner
+package tasktable
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 )
 
 // TickCrons carries out the command. admit refuses a submit for which the state has no memory.
-func (t Runner) TickCrons(a *table.Step, c *command.TickCrons, admit func(*command.Submit) command.Result) command.Result {
+func (t *Table) TickCrons(a *table.Step, c *command.TickCrons, admit func(*command.Submit) command.Result) command.Result {
 	var answer command.TickRefusals
 	for i := range c.Crons {
 		part := &c.Crons[i]
@@ -18,14 +18,14 @@ func (t Runner) TickCrons(a *table.Step, c *command.TickCrons, admit func(*comma
 		if r.Code == command.Full && !slices.ContainsFunc(answer.Refusals, sameQueue) {
 			answer.Refusals = append(answer.Refusals, command.TickRefusal{Queue: part.Queue, Name: part.Name, Result: r})
 		}
-		t.Queues.EndRejected(a) // the next part must find them ended
+		t.endRejected(a) // the next part must find them ended
 	}
 	return command.Result{Body: a.Encode(&answer, 1)}
 }
 
 // tickStored submits the ticks of one stored schedule, or as many of the first as there is room for.
-func (t Runner) tickStored(a *table.Step, part *command.CronTicks, admit func(*command.Submit) command.Result) (r command.Result) {
-	e := t.Queues.Schedule(part.Queue, part.Name)
+func (t *Table) tickStored(a *table.Step, part *command.CronTicks, admit func(*command.Submit) command.Result) (r command.Result) {
+	e := t.cron(part.Queue, part.Name)
 	template := e.Template()
 	if template == nil || e.Paused || e.Stamp() != part.Stamp || e.Last != part.Last || len(part.Ticks) > command.MaxTicks {
 		return command.Result{Code: command.Conflict}
@@ -50,7 +50,7 @@ func (t Runner) tickStored(a *table.Step, part *command.CronTicks, admit func(*c
 	return r
 }
 
-func (t Runner) submitStored(a *table.Step, e *crontable.Schedule, part *command.CronTicks, admit func(*command.Submit) command.Result) command.Result {
+func (t *Table) submitStored(a *table.Step, e *crontable.Schedule, part *command.CronTicks, admit func(*command.Submit) command.Result) command.Result {
 	tasks := slices.Repeat([]command.TaskSpec{e.Template().Task}, len(part.Ticks))
 	r := admit(&command.Submit{Queue: part.Queue, Tasks: tasks})
 	for r.Code != command.OK && len(tasks) > 1 {
