@@ -40,12 +40,12 @@
 //	locktable     locks, elections and semaphores
 //	fencetable    fences and the runs at them; waits.go has the requests that they share with locks
 //	tasktable     queues and tasks
+//	scheduler     which ready task goes to which worker
 //	crontable     schedules
 //	fairkeys      the counts, limits and pauses of the fair keys of tasks
 //	queuesettings defaults and overrides of queues
 //	taskstore     tasks by ID, with their lists and alarms; packs those that wait
 //	uniquekeys    the unique keys of tasks, and their windows
-//	readers       the workers that cannot decode a task
 //	payloadtext   the search in payloads
 //	limittable    rate limiters
 //	oncetable     the results of calls that carry a once key

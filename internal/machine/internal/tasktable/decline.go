@@ -2,7 +2,7 @@ package tasktable
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine/internal/readers"
+	"github.com/clatter-go/clatter/internal/machine/internal/scheduler"
 )
 
 // From version 2 on, a worker that cannot decode a payload hands the task back with its reader. The
@@ -12,19 +12,19 @@ import (
 const maxExcludingLines = 256 // of one queue: each start looks at all
 
 // exclusionFor returns the exclusion for a refusal that a session has reported.
-func (t *Table) exclusionFor(e *command.End, from *owner) readers.Exclusion {
+func (t *Table) exclusionFor(e *command.End, from *owner) scheduler.Exclusion {
 	switch {
 	case !t.fifth():
-		return readers.Exclusion{Reader: e.Reader}
+		return scheduler.Exclusion{Reader: e.Reader}
 	case e.Node != "": // the thief's session is unknown, so it has to decline the task again under its own claim
-		return readers.Exclusion{Reader: e.Reader, UpTo: 1}
+		return scheduler.Exclusion{Reader: e.Reader, UpTo: 1}
 	}
-	return readers.Exclusion{Reader: e.Reader, UpTo: from.id}
+	return scheduler.Exclusion{Reader: e.Reader, UpTo: from.id}
 }
 
 // decline returns the end that puts a declined task back. It keeps its delay only if the same reader
 // might get the task again.
-func (q *queue) decline(x *task, e command.End, by readers.Exclusion) *command.End {
+func (q *queue) decline(x *task, e command.End, by scheduler.Exclusion) *command.End {
 	l := x.line()
 	e.Delay = max(e.Delay, second/10)
 	if l.excluded.Covers(by) {
@@ -71,7 +71,7 @@ func (q *queue) undecodable() (n uint64) {
 }
 
 func (l *line) excludes(w *worker) bool {
-	return l.excluded.Covers(readers.Exclusion{Reader: w.reader, UpTo: w.owner.id})
+	return l.excluded.Covers(scheduler.Exclusion{Reader: w.reader, UpTo: w.owner.id})
 }
 
 // admits reports whether a worker may be given the tasks of the line.

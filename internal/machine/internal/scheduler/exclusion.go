@@ -1,9 +1,4 @@
-// Package readers records which workers cannot decode a task.
-//
-// A reader describes only the payload's type, and a deploy may change the code that decodes it. From cluster version
-// 5 on, a refusal therefore does not bind the sessions that were opened after the one that made it. A task still
-// needs only one exclusion for any number of equal workers.
-package readers
+package scheduler
 
 import (
 	"cmp"
@@ -17,13 +12,17 @@ import (
 // MaxExcluded is the most readers of one task.
 const MaxExcluded = 16
 
-// Exclusion keeps a task from the workers that have one reader.
+// Exclusion keeps a task from the workers that have one reader, because they cannot decode it.
+//
+// A reader describes only the payload's type, and a deploy may change the code that decodes it. From cluster version
+// 5 on, a refusal therefore does not bind the sessions that were opened after the one that made it. A task still
+// needs only one exclusion for any number of equal workers.
 type Exclusion struct {
 	Reader uint64
 	UpTo   command.SessionID // the newest session that it applies to; 0 is all, as before version 5
 }
 
-func compare(a, b Exclusion) int {
+func compareExclusions(a, b Exclusion) int {
 	return cmp.Or(cmp.Compare(a.Reader, b.Reader), cmp.Compare(a.UpTo, b.UpTo))
 }
 
@@ -31,7 +30,7 @@ func compare(a, b Exclusion) int {
 type Excluded []Exclusion
 
 // Compare is a total order.
-func (all Excluded) Compare(o Excluded) int { return slices.CompareFunc(all, o, compare) }
+func (all Excluded) Compare(o Excluded) int { return slices.CompareFunc(all, o, compareExclusions) }
 
 // Covers reports whether all workers that c excludes are excluded already.
 func (all Excluded) Covers(c Exclusion) bool {
@@ -46,7 +45,7 @@ func (all Excluded) With(c Exclusion) (more Excluded, overflow bool) {
 	}
 
 	more = append(more, c)
-	slices.SortFunc(more, compare)
+	slices.SortFunc(more, compareExclusions)
 	return more, false
 }
 
