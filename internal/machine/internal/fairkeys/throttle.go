@@ -59,6 +59,12 @@ func (c *Account) Concurrency(ofQueue uint64) uint64 {
 	return ofQueue
 }
 
+// AtConcurrency reports whether workers have as many tasks of the key as they may, given the concurrency of its queue.
+func (c *Account) AtConcurrency(ofQueue uint64) bool {
+	most := c.Concurrency(ofQueue)
+	return most != 0 && uint64(c.running) >= most
+}
+
 // opens returns when the key may start its next task.
 func (s *throttle) opens() uint64 { return max(s.paused, s.erasing, s.rate.NextStart(s.onTime)) }
 

@@ -61,6 +61,19 @@ func (b *Barrier) save(key codec.RecordID) {
 	}
 }
 
+// WriteEach writes a part of each record, where each has a barrier of its own for that part.
+func WriteEach[T any](k *codec.Coder, records []*T, saved func(*T) *Barrier, part func(*codec.Coder, *T)) {
+	im := new(Barrier).Freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { part(k, id.Addr.(*T)); return nil, true })
+	for _, r := range records {
+		saved(r).Share(k, im)
+	}
+	k.Defer(func(k *codec.Coder) {
+		for i := 0; i < len(records) && k.Yield(); i++ {
+			im.Write(k, codec.RecordID{Addr: records[i]})
+		}
+	})
+}
+
 // MapBarrier is the barrier of a map. Adding and deleting a name are changes, too.
 type MapBarrier struct{ Barrier }
 

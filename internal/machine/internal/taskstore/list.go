@@ -1,5 +1,7 @@
 package taskstore
 
+import "github.com/clatter-go/clatter/internal/machine/internal/table"
+
 // Chain names one pair of a task's links, and is the place of the first among its words. A task is in at most one
 // list of each chain.
 type Chain uint8
@@ -117,5 +119,12 @@ func (s *Store) point(l *List, c Chain, prev, forward, next, backward Ref) {
 		l.Last = backward
 	} else {
 		*s.word(next, c) = backward
+	}
+}
+
+// BeforeWrite calls the write barrier of a task whose successor is about to change. It may be packed, and r may be 0.
+func (s *Store) BeforeWrite(b *table.Barrier, r Ref) {
+	if r != 0 {
+		b.BeforeWriteNumber(uint64(s.ID(r)))
 	}
 }

@@ -25,18 +25,19 @@ func (t *Table) exclusionFor(e *command.End, from *owner) scheduler.Exclusion {
 // decline returns the end that puts a declined task back. It keeps its delay only if the same reader
 // might get the task again.
 func (q *queue) decline(x *task, e command.End, by scheduler.Exclusion) *command.End {
-	l := x.line()
+	c := x.constraints()
 	e.Delay = max(e.Delay, second/10)
-	if l.excluded.Covers(by) {
+	if c.Excluded.Covers(by) {
 		return &e
 	}
-	excluded, overflow := l.excluded.With(by)
-	to := &line{needs: l.needs, soft: l.soft, excluded: excluded}
-	if _, found := q.find(to); !found && q.excludingLines() >= maxExcludingLines {
+
+	var overflow bool
+	c.Excluded, overflow = c.Excluded.With(by)
+	if lines, _ := q.scheduler.Excluding(); lines >= maxExcludingLines && !q.scheduler.HasLine(c) {
 		return &e
 	}
-	q.unchoose(x)
-	q.join(x, to)
+
+	x.constrain(c)
 	if !overflow {
 		e.Delay = 0
 	}
@@ -45,34 +46,8 @@ func (q *queue) decline(x *task, e command.End, by scheduler.Exclusion) *command
 
 // readmit lets every reader have a task again. The task must not be ready.
 func (q *queue) readmit(x *task) {
-	if l := x.line(); len(l.excluded) > 0 {
-		q.unchoose(x)
-		q.choose(x, l.needs, l.soft)
+	if c := x.constraints(); len(c.Excluded) > 0 {
+		c.Excluded = nil
+		x.constrain(c)
 	}
 }
-
-func (q *queue) excludingLines() (n int) {
-	for _, l := range q.choosy {
-		if len(l.excluded) > 0 {
-			n++
-		}
-	}
-	return n
-}
-
-// undecodable counts the ready tasks that some reader has declined.
-func (q *queue) undecodable() (n uint64) {
-	for _, l := range q.choosy {
-		if len(l.excluded) > 0 {
-			n += l.standing
-		}
-	}
-	return n
-}
-
-func (l *line) excludes(w *worker) bool {
-	return l.excluded.Covers(scheduler.Exclusion{Reader: w.reader, UpTo: w.owner.id})
-}
-
-// admits reports whether a worker may be given the tasks of the line.
-func (l *line) admits(w *worker) bool { return !l.excludes(w) && (l.soft || w.has(l.needs)) }

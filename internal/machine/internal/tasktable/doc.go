@@ -4,9 +4,9 @@
 // to sessions, and it calls [Table.Settle] after each command and [Table.Due] when [Table.Next] has
 // come. The table sees the rest of the machine only through [Env] and [table.Step].
 //
-// Start reading with the types in table.go, and then assign.go. The rules of package machine apply
-// here too: every change of behavior depends on the cluster version, and a record's write barrier is
-// called before the record changes. The scripts that test these rules are in that package.
+// Start reading with the types in table.go, and then assign.go, which starts the tasks that package scheduler
+// chooses. The rules of package machine apply here too: every change of behavior depends on the cluster version,
+// and a record's write barrier is called before the record changes. The scripts that test these rules are in that package.
 //
 // A task that waits may be packed, so the table refers to tasks by [taskstore.Ref]; see access.go.
 //

@@ -22,10 +22,7 @@ type keyed struct {
 
 func (k *keyed) Settings() *command.QueueSettings { return &k.queue.settings }
 
-func (k *keyed) Changed(c *fairkeys.Account) {
-	n := k.queue.fair.tenants[c.Key]
-	k.queue.reorder(n, n.turn)
-}
+func (k *keyed) Changed(c *fairkeys.Account) { k.queue.scheduler.SetClosed(c.Key, k.queue.closes(c)) }
 
 func (k *keyed) Assignable() { k.table.touch(k.queue) }
 
@@ -48,6 +45,13 @@ func (x *task) account() *fairkeys.Account {
 		return nil
 	}
 	return x.more.ties.account
+}
+
+func (x *task) fairKey() string {
+	if c := x.account(); c != nil {
+		return c.Key
+	}
+	return ""
 }
 
 // openAccount returns the account of a key, which it adds if there is none.

@@ -65,27 +65,11 @@ func (q *queue) countVictims(now moment) (n uint64) {
 	return n
 }
 
-func (t *Table) lostTogetherIn(l *taskList, now moment) (n uint64) {
-	for r, i := l.First, 0; r != 0 && i < reportSample; r, i = t.tasks.Next(r, taskstore.InPlace), i+1 {
+// lostTogetherFrom examines the first tasks of a list.
+func (t *Table) lostTogetherFrom(head taskstore.Ref, now moment) (n uint64) {
+	for r, i := head, 0; r != 0 && i < reportSample; r, i = t.tasks.Next(r, taskstore.InPlace), i+1 {
 		if x := t.resident(r); x != nil && x.lostTogether(now) {
 			n++
-		}
-	}
-	return n
-}
-
-// lostTogetherInLine examines the ready tasks of a line.
-func (t *Table) lostTogetherInLine(l *line, now moment) (n uint64) {
-	for p := range l.ready {
-		for _, r := range [...]rank{suspects, lost} {
-			n += t.lostTogetherIn(&l.ready[p][r], now)
-			if l.turns == nil {
-				continue
-			}
-			backlogs := l.turns[p][r]
-			for _, b := range backlogs[:min(len(backlogs), reportSample)] {
-				n += t.lostTogetherIn(&b.tasks, now)
-			}
 		}
 	}
 	return n

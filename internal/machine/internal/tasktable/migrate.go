@@ -20,7 +20,7 @@ func (t *Table) MigrateToThird() {
 
 	for _, q := range t.queues { // in any order: no queue depends on another
 		q.resumed = true // older versions do not record it
-		q.separateTurns()
+		q.scheduler.MigrateToThird()
 		q.savedDeclared.BeforeWrite(q)
 		for i := range q.declared {
 			q.declared[i].Rank = uint64(i + 1)

@@ -56,7 +56,7 @@ func (q *queue) occupancy(clock uint64) QueueOccupancy {
 	}
 	o.Unfinished = q.unstarted() + o.Running
 
-	beside := uint64(q.indexBytes-q.uniques.Outliving()) + q.observed.asides[unfinishedHolder]
+	beside := uint64(q.indexBytes+q.scheduler.Memory()-q.uniques.Outliving()) + q.observed.asides[unfinishedHolder]
 	o.Bytes = int64(table.Allocated(q.pending+o.Unfinished*taskRoom+beside) + o.Unfinished*taskMemory)
 
 	letters, expired := q.shares[letterPool].weight(), q.shares[expiredPool].weight()

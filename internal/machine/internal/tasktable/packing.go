@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/scheduler"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
 	"github.com/clatter-go/clatter/internal/machine/internal/uniquekeys"
@@ -168,7 +169,7 @@ func (t *Table) decode(ref taskstore.Ref, c *taskCopy) *task {
 	k.Uint64(&head)
 	k.Uint64(&queue)
 	x.place = command.TaskState(head % (1 << rankShift))
-	x.rank = rank(head % (1 << priorityShift) >> rankShift)
+	x.rank = scheduler.Rank(head % (1 << priorityShift) >> rankShift)
 	x.priority = uint8(head % hasAttempts >> priorityShift)
 	x.queue = t.numbered[queue]
 	if c.skims && c.states&(1<<x.place) == 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/scheduler"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -18,7 +19,7 @@ import (
 
 // demandReceipt marks a new claim that its worker has to confirm.
 func (x *task) demandReceipt(a *table.Step) {
-	if x.rank <= lost && a.ClusterVersion >= version.Second {
+	if x.rank <= scheduler.Lost && a.ClusterVersion >= version.Second {
 		x.extra().flags.set(flagUnconfirmed, true)
 	}
 }
@@ -34,29 +35,22 @@ func (x *task) unconfirmed() bool { return x.more != nil && x.more.flags.has(fla
 
 // progress clears a task of its losses if checkpoint differs from the stored one.
 func (t *Table) progress(a *table.Step, x *task, checkpoint []byte) {
-	if x.rank > lost || a.ClusterVersion < version.Second || len(checkpoint) == 0 || bytes.Equal(checkpoint, x.extra().checkpoint) {
+	if x.rank > scheduler.Lost || a.ClusterVersion < version.Second || len(checkpoint) == 0 || bytes.Equal(checkpoint, x.extra().checkpoint) {
 		return
 	}
 	if x.owner != nil {
 		t.unsuspect(x)
 	}
 	t.acquit(x)
-	x.crashes, x.rank = 0, returned
+	x.crashes, x.rank = 0, scheduler.Returned
 }
 
 // unsuspect lets the worker of x take another suspect, if x is one.
 func (t *Table) unsuspect(x *task) {
-	if x.rank != suspects {
+	if x.rank != scheduler.Suspect {
 		return
 	}
 	o := x.owner.owner
 	o.suspects, o.suspect = o.suspects-1, nil
-	t.touchAll(o)
-}
-
-// touchAll touches the queues that a session works at.
-func (t *Table) touchAll(o *owner) {
-	for _, w := range o.workers {
-		t.touch(w.queue)
-	}
+	t.suspectChanged(o)
 }

@@ -12,7 +12,7 @@ func (t *Table) runNow(a *table.Step, c *command.RunNow) command.Result {
 		return command.Result{Code: command.NotFound}
 	case x.place >= command.StateStopping:
 		return command.Result{Code: command.Conflict, Body: a.Encode(new(x.result()), 64)}
-	case x.place == command.StateRunning, x.more == nil, x.place == command.StateReady && len(x.line().excluded) == 0:
+	case x.place == command.StateRunning, x.more == nil, x.place == command.StateReady && len(x.constraints().Excluded) == 0:
 	case x.place == command.StateBlocked:
 		x.changing()
 		x.more.at = 0

@@ -8,12 +8,13 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/fairkeys"
+	"github.com/clatter-go/clatter/internal/machine/internal/scheduler"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // ties is what connects a task with others, and with workers, and what it asks of these.
 type ties struct {
-	line  *line              // of those who ask for the same labels; nil if it asks for none
+	line  *scheduler.Line    // of those who ask for the same labels; nil if it asks for none
 	after []command.TaskID   // tasks that it waits for, or did when it died
 	next  []*task            // those that wait for it, in the order of their submits
 	own   *command.Allowance // nil if it has none

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/scheduler"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
@@ -128,7 +129,7 @@ func (t *Table) revise(a *table.Step, x *task, r *revision) {
 		delayed = command.StateRetrying
 	}
 	stays := x.place == command.StateBlocked ||
-		(x.place == command.StateReady && r.at <= a.Now() && r.priority == x.priority && x.rank > lost && len(x.line().excluded) == 0)
+		(x.place == command.StateReady && r.at <= a.Now() && r.priority == x.priority && x.rank > scheduler.Lost && len(x.constraints().Excluded) == 0)
 	if !stays {
 		t.move(x, command.StateNone, nil)
 	}
@@ -158,7 +159,7 @@ func (t *Table) replacePayload(x *task, r *revision) {
 	more.flags.set(flagErrorOmitted, false)
 	t.load(x)
 	if x.place != command.StateReady {
-		x.rank = fresh
+		x.rank = scheduler.Fresh
 		x.queue.readmit(x)
 	}
 }

@@ -5,9 +5,9 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/scheduler"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/machine/internal/taskstore"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 func (t *Table) write(k *codec.Coder) {
@@ -18,30 +18,11 @@ func (t *Table) write(k *codec.Coder) {
 	}
 	owners := t.writeOwners(k)
 	t.writeTasks(k, owners)
-	t.writeQueues(k, func(q *queue) *table.Barrier { return &q.savedTurns }, func(k *codec.Coder, q *queue) {
-		n := 0
-		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
-			n++
-		}
-		k.Count(n)
-		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
-			k.Uint64((*uint64)(&w.owner.id))
-		}
-	})
-}
-
-// writeQueues writes a part of each queue that has a barrier of its own.
-func (t *Table) writeQueues(k *codec.Coder, saved func(*queue) *table.Barrier, part func(*codec.Coder, *queue)) {
-	queues := t.sortedQueues(k)
-	im := new(table.Barrier).Freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { part(k, id.Addr.(*queue)); return nil, true })
-	for _, q := range queues {
-		saved(q).Share(k, im)
+	schedulers := make([]*scheduler.Scheduler, len(queues))
+	for i, q := range queues {
+		schedulers[i] = &q.scheduler
 	}
-	k.Defer(func(k *codec.Coder) {
-		for i := 0; i < len(queues) && k.Yield(); i++ {
-			im.Write(k, codec.RecordID{Addr: queues[i]})
-		}
-	})
+	scheduler.WriteWaiting(k, schedulers)
 }
 
 // ownerImage is the sessions that work at queues. An owner links to its workers, and a worker to its first claim.
@@ -88,10 +69,7 @@ func writeOwnerOrWorker(k *codec.Coder, id codec.RecordID) (link any, ok bool) {
 	w := id.Addr.(*worker)
 	k.String(&w.queue.settings.Queue)
 	k.Uint64(&w.want)
-	codec.Strings(k, &w.labels)
-	if k.Has(version.Second) {
-		k.Uint64(&w.reader)
-	}
+	w.Worker.Fields(k)
 	return w.queue.table.tasks.ID(w.claims.First), true
 }
 
@@ -163,16 +141,11 @@ func (w *taskWriter) spliceTask(_ codec.RecordID, encoded []byte) *codec.Spliced
 }
 
 func (w *taskWriter) addQueue(q *queue) {
-	for i := range len(q.choosy) + 1 {
-		l := q.lineAt(i)
-		for p := 0; p < command.NumPriorities && l.standing > 0; p++ {
-			for r := range l.ready[p] {
-				w.add(&l.ready[p][r])
-			}
-		}
+	for head := range q.scheduler.Heads(scheduler.Fresh, 0) {
+		w.heads = append(w.heads, w.table.tasks.ID(head))
 	}
-	if q.fair != nil {
-		w.addLinked(q.freezeTenants(w.k))
+	if tenants := q.scheduler.FreezeTenants(w.k); tenants != nil {
+		w.addLinked(tenants)
 	}
 	for _, l := range [...]*taskList{&q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters, &q.expired} {
 		w.add(l)
@@ -242,11 +215,7 @@ func (x *task) changing() {
 }
 
 // relinking is the write barrier of a task whose successor changes. It may be packed, and r may be 0.
-func (q *queue) relinking(r taskstore.Ref) {
-	if r != 0 {
-		q.savedTasks.BeforeWriteNumber(uint64(q.table.tasks.ID(r)))
-	}
-}
+func (q *queue) relinking(r taskstore.Ref) { q.table.tasks.BeforeWrite(&q.savedTasks, r) }
 
 // changing is the write barrier of an owner and its list of workers.
 func (o *owner) changing() { o.saved.BeforeWrite(o) }
