@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 )
@@ -73,9 +74,8 @@ func (e *Engine) learnErasureLimit(ctx context.Context) {
 	w.askedAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	res, err := e.Client().Query(ctx, &command.Query{Kind: command.QuerySummary, Limit: 1})
-	var all command.Summary
-	if err != nil || res.Code != command.OK || command.Decode(res.Body, &all) != nil {
+	all, err := ask.Summary(1).From(ctx, e.Client())
+	if err != nil {
 		return
 	}
 	for _, b := range all.Bounds {

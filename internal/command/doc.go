@@ -31,7 +31,7 @@
 //
 //  1. Define an [Op] with an unused number in ops.go, and a message type with a Fields method in the
 //     file of its subject. List the message in internal/machine/fuzz_message_test.go.
-//  2. Add a row to the table in ops.go, with the version that introduces the command and its traits.
+//  2. Add a row to the table in ops.go, with its name, the version that introduces it and its traits.
 //     The client, the voter and the machine all read them from there. Add a case to execute or
 //     sessionless in internal/machine/dispatch.go, or to Table.Execute in package tasktable.
 //  3. Put new state into a snapshot section with a new tag (internal/machine/sections.go), and into
@@ -42,10 +42,9 @@
 //     needs a case in Machine.growth or Table.Growth.
 //  5. Add a verb and a script in internal/machine/testdata. Add the command to the simulator's clients
 //     if it involves sessions or time.
-//  6. Name it in op_names.go, or hooks, metrics and logs report it as "other". Describe it in
-//     internal/command/permit, with a decision on each field; a test fails until you do.
-//  7. To send it, call Keeper.RequireVersion(ctx, op.Since()) and then Session.Do, as
-//     consensus/internal/record does. The client and the voter need no change.
+//  6. Describe it in internal/command/permit, with a decision on each field; a test fails until you do.
+//  7. To send it, call ask.Do, and give a query a constructor in that package. The client and the
+//     voter need no change.
 package command
 
 // second is one second in ns, the unit of all times in messages.

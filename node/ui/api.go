@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
@@ -74,7 +75,7 @@ type request struct {
 
 var (
 	errForbidden = errors.New("not allowed")
-	errNotFound  = errors.New("not found")
+	errNotFound  = ask.ErrNotFound
 )
 
 func (d *dashboard) authorize(r *http.Request, p Permission) error {

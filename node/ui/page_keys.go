@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/telemetry/audit"
 	"github.com/clatter-go/clatter/node/internal/inside"
@@ -111,8 +112,8 @@ func (d *dashboard) key(ctx context.Context, r request) (any, error) {
 	if err := r.checkVisible(key); err != nil {
 		return nil, err
 	}
-	var e command.KeyEntry
-	if _, err := d.query(ctx, &command.Query{Kind: command.QueryKey, Name: key}, &e); err != nil {
+	e, _, err := d.query(ctx, ask.Key(key))
+	if err != nil {
 		return nil, fmt.Errorf("key %s: %w", display.Quote(key), err)
 	}
 	row := keyRowOf(&e)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
@@ -63,9 +63,8 @@ func (d *dashboard) runIDs(
 ) (ids []string, next string, err error) {
 	for _, dir := range dirs {
 		dir = saga.Prefix + escapeSagaName.Replace(name) + "/" + dir
-		q := command.Query{Kind: command.QueryRange, Name: dir + prefix, After: dir + after + "\x00", Limit: foundRuns}
-		var page command.KeyList
-		if _, err := d.query(ctx, &q, &page); err != nil {
+		page, _, err := d.query(ctx, ask.KeysFrom(dir+prefix, dir+after+"\x00", foundRuns))
+		if err != nil {
 			return nil, "", err
 		}
 

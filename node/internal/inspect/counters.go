@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/counter"
-	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
@@ -21,8 +21,8 @@ type Counter struct {
 
 // Counters returns one page of the counters with a prefix. next is the after of the next page, or "".
 func (in *Inspector) Counters(ctx context.Context, prefix, after string, most int) (rows []Counter, next string, err error) {
-	var page command.CounterList
-	if err := in.query(ctx, &command.Query{Kind: command.QueryCounters, Name: prefix, After: after, Limit: uint64(most)}, &page); err != nil {
+	page, err := ask.Counters(prefix, after, uint64(most)).From(ctx, in.ledger)
+	if err != nil {
 		return nil, "", fmt.Errorf("list counters: %w", err)
 	}
 	rows = []Counter{}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -78,8 +79,8 @@ func fairKeyOf(m *command.FairKeyStats) FairKey {
 
 // FairKeys returns the largest keys of a queue, at most [command.MaxListedKeys].
 func (in *Inspector) FairKeys(ctx context.Context, queue string) (FairKeys, error) {
-	var m command.FairKeyList
-	if err := in.query(ctx, &command.Query{Kind: command.QueryFairKeys, Name: queue}, &m); err != nil {
+	m, err := ask.FairKeys(queue).From(ctx, in.ledger)
+	if err != nil {
 		return FairKeys{}, fmt.Errorf("list the keys of %s: %w", display.Quote(queue), err)
 	}
 
@@ -99,8 +100,8 @@ func (in *Inspector) FairKey(ctx context.Context, queue, key string) (FairKey, e
 		return FairKey{}, err
 	}
 
-	var m command.FairKeyStats
-	if err := in.query(ctx, &command.Query{Kind: command.QueryFairKey, Name: queue, After: key}, &m); err != nil {
+	m, err := ask.FairKey(queue, key).From(ctx, in.ledger)
+	if err != nil {
 		return FairKey{}, fmt.Errorf("key %s of %s: %w", display.Quote(key), display.Quote(queue), err)
 	}
 	return fairKeyOf(&m), nil

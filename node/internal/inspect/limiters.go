@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -54,8 +55,8 @@ type Bucket struct {
 
 // Limiters returns one page of the limiters with a prefix. next is the after of the next page, or "".
 func (in *Inspector) Limiters(ctx context.Context, prefix, after string, most int) (rows []Limiter, next string, err error) {
-	var page command.LimiterList
-	if err := in.query(ctx, &command.Query{Kind: command.QueryLimiters, Name: prefix, After: after, Limit: uint64(most)}, &page); err != nil {
+	page, err := ask.Limiters(prefix, after, uint64(most)).From(ctx, in.ledger)
+	if err != nil {
 		return nil, "", fmt.Errorf("list limiters: %w", err)
 	}
 	rows = []Limiter{}
@@ -80,9 +81,11 @@ func (in *Inspector) Limiter(ctx context.Context, name, start string, most int) 
 	if why := command.NameProblem(name); why != "" {
 		return LimiterKeys{}, invalid("limiter %s", why)
 	}
-	var page command.BucketList
-	q := &command.Query{Kind: command.QueryBuckets, Name: name, After: start, Limit: uint64(most) + 1, N: uint64(time.Now().UnixNano())}
-	if err := in.query(ctx, q, &page); err != nil {
+	page, err := ask.Buckets(name, start, uint64(most)+1, time.Now()).From(ctx, in.ledger)
+	if errors.Is(err, ask.ErrNotFound) {
+		err = ErrNoLimiter
+	}
+	if err != nil {
 		return LimiterKeys{}, fmt.Errorf("limiter %s: %w", display.Quote(name), err)
 	}
 	l := LimiterKeys{Limiter: limiterOf(page.Limiter), Buckets: []Bucket{}}

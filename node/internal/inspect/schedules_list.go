@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/command/timing"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/workqueue"
@@ -62,7 +63,7 @@ func (in *Inspector) Schedule(ctx context.Context, queue, name string) (Schedule
 
 	var page command.CronList
 	if s.StoredCrons > 0 {
-		if err := in.query(ctx, &command.Query{Kind: command.QueryStoredCrons, Name: queue, After: name, N: 1, Limit: 1}, &page); err != nil {
+		if page, err = ask.StoredScheduleFrom(queue, name).From(ctx, in.ledger); err != nil {
 			return Schedule{}, err
 		}
 	}
@@ -75,7 +76,8 @@ func (in *Inspector) Schedule(ctx context.Context, queue, name string) (Schedule
 // statsOfExisting returns the statistics of a queue with its registered schedules.
 func (in *Inspector) statsOfExisting(ctx context.Context, queue string) (s command.QueueStats, err error) {
 	err = in.withExisting(ctx, queue, func(*workqueue.Queue[rawPayload]) error {
-		return in.query(ctx, &command.Query{Kind: command.QueryStats, Name: queue}, &s)
+		s, err = ask.QueueStats(queue).From(ctx, in.ledger)
+		return err
 	})
 	return s, err
 }
@@ -87,8 +89,8 @@ func (in *Inspector) listSchedules(ctx context.Context, queue string, s *command
 		all = append(all, scheduleOf(queue, &s.Crons[i], false))
 	}
 	for after, more := "", s.StoredCrons > 0; more; {
-		var page command.CronList
-		if err := in.query(ctx, &command.Query{Kind: command.QueryStoredCrons, Name: queue, After: after}, &page); err != nil {
+		page, err := ask.StoredSchedules(queue, after).From(ctx, in.ledger)
+		if err != nil {
 			return nil, err
 		}
 		for i := range page.Crons {

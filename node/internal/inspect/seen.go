@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/seam/queuehost"
 	"github.com/clatter-go/clatter/workqueue"
@@ -137,12 +138,9 @@ func (l *seenLedger) nextRun(ctx context.Context, c *command.Sweep) (first comma
 			return 0, 0, nil
 		}
 
-		var list command.TaskList
-		err := l.in.query(ctx, &command.Query{
-			Kind: command.QueryTasks, Name: c.Queue, After: c.Key, Filter: c.Filter,
-			Seq: uint64(l.seen[i]), Limit: min(minLookahead+2*l.lastRun, MaxPage),
-			N: 1, // without payloads
-		}, &list)
+		list, err := ask.Tasks(ask.TaskSearch{
+			Queue: c.Queue, Key: c.Key, Filter: c.Filter, From: l.seen[i], Limit: min(minLookahead+2*l.lastRun, MaxPage),
+		}).From(ctx, l.in.ledger)
 		if err != nil {
 			return 0, 0, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 )
 
 const cronPoll = 2 * time.Second
@@ -79,7 +80,7 @@ func (e *Engine) compareCrons(queues []*Queue) error {
 		if e.cronWatch.swap(d, res.N) >= res.N {
 			continue
 		}
-		stats, err := d.statsWithCrons(ctx)
+		stats, err := e.read(ctx, ask.QueueStats(d.Name))
 		if err != nil {
 			e.cronWatch.swap(d, 0)
 			return err

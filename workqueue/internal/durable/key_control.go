@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/internal/wait"
@@ -15,20 +16,11 @@ import (
 
 // ControlKey pauses, resumes or overrides a fair key. what names the call in the log.
 func (d *Queue) ControlKey(ctx context.Context, what string, c *command.ControlKey) error {
-	res, err := d.sendControlKey(ctx, c)
-	outcome.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
-	if err != nil {
-		return err
-	}
-	if res.Code == command.OK && res.N == command.NoSuchQueue {
-		d.warnNoQueue(what)
-	}
-	return refused(res)
+	return d.control(asOperator(ctx), what, command.OpControlKey, c)
 }
 
-func (d *Queue) sendControlKey(ctx context.Context, c *command.ControlKey) (command.Result, error) {
-	ctx = callctx.WithIssueTime(callctx.WithOperatorHeadroom(ctx), time.Now())
-	return d.engine.Ledger.Do(ctx, command.OpControlKey, c)
+func asOperator(ctx context.Context) context.Context {
+	return callctx.WithIssueTime(callctx.WithOperatorHeadroom(ctx), time.Now())
 }
 
 // DeleteKey deletes a fair key part by part, and waits for its running handlers.
@@ -81,7 +73,7 @@ func (k *keyDeletion) part(ctx context.Context) (answer command.KeyDeletion, err
 		res, err = consensus.Retry[command.Result](ctx, k.unknown)
 		k.unknown = nil
 	} else {
-		res, err = k.queue.sendControlKey(ctx, &k.next)
+		res, err = k.queue.engine.Ledger.Do(asOperator(ctx), command.OpControlKey, &k.next)
 	}
 	if err == nil {
 		err = refused(res)
@@ -98,14 +90,7 @@ func (k *keyDeletion) part(ctx context.Context) (answer command.KeyDeletion, err
 
 // KeyStats describes one fair key.
 func (d *Queue) KeyStats(ctx context.Context, key string) (queuetype.KeyStats, error) {
-	res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryFairKey, Name: d.Name, After: key})
-	if err == nil {
-		err = refused(res)
-	}
-	var m command.FairKeyStats
-	if err == nil {
-		err = command.Decode(res.Body, &m)
-	}
+	m, err := d.engine.read(ctx, ask.FairKey(d.Name, key))
 	return KeyStatsOf(&m), err
 }
 

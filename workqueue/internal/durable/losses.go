@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 )
 
 // checkLosses logs the remedy if tasks of the queue keep losing their workers together. An assignment is only
@@ -15,9 +16,7 @@ func (d *Queue) checkLosses(tasks []command.Assigned) {
 	}
 	d.engine.Go(func() {
 		defer d.checkingLosses.Store(false)
-		var stats command.QueueStats
-		res, err := d.engine.Ledger.Query(d.engine.Ctx, &command.Query{Kind: command.QueryStats, Name: d.Name, N: 1})
-		if err == nil && res.Code == command.OK && command.Decode(res.Body, &stats) == nil {
+		if stats, err := d.engine.read(d.engine.Ctx, ask.QueueCounts(d.Name)); err == nil {
 			d.WarnOfLosses(int(stats.LostTogether))
 		}
 	})
