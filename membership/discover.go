@@ -16,7 +16,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // Discoverer finds addresses of nodes by means of its own: a cloud's API, a database.
@@ -154,7 +153,7 @@ func askAll(ctx context.Context, sources []*source, own netip.AddrPort) ([]netip
 			all = append(all, a)
 		}
 	}
-	sorting.Sort(all, netip.AddrPort.Compare)
+	slices.SortFunc(all, netip.AddrPort.Compare)
 	return slices.Compact(all), errors.Join(errs...)
 }
 

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -145,7 +144,7 @@ func (l *List) Foreign() []netip.AddrPort {
 	defer f.mu.Unlock()
 	now := maps.Clone(f.at)
 	maps.DeleteFunc(now, gone)
-	return sorting.Sorted(maps.Keys(now), netip.AddrPort.Compare)
+	return slices.SortedFunc(maps.Keys(now), netip.AddrPort.Compare)
 }
 
 // ForeignReason says what differs at an address that [List.Foreign] returns, as in "has a different

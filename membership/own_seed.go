@@ -3,8 +3,6 @@ package membership
 import (
 	"net/netip"
 	"slices"
-
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // resolvedSeeds returns the seeds as their sources gave them.
@@ -25,7 +23,7 @@ func (l *List) effectiveSeeds() []netip.AddrPort {
 		}
 	}
 	if replaced {
-		sorting.Sort(seeds, netip.AddrPort.Compare)
+		slices.SortFunc(seeds, netip.AddrPort.Compare)
 	}
 	return slices.Compact(seeds)
 }

@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // Bounds of what is kept of members that are gone: the failed ones, to call on them,
@@ -230,7 +228,7 @@ func (r *roster) conflicts(now time.Time, missed time.Duration) (events []Event)
 		r.twins[i] = true
 		events = append(events, Event{Conflict, Member{Name: i.name, Boot: i.boot, Addr: g.addr.String(), State: StateAlive, Since: g.since}})
 	}
-	sorting.Sort(events, func(a, b Event) int {
+	slices.SortFunc(events, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.Member.Name, b.Member.Name), cmp.Compare(a.Member.Boot, b.Member.Boot))
 	})
 	return events
@@ -245,7 +243,7 @@ func (r *roster) heirs() (out []sight) {
 			newest[i.name] = g.sight
 		}
 	}
-	return sorting.Sorted(maps.Values(newest), func(a, b sight) int { return cmp.Compare(a.name, b.name) })
+	return slices.SortedFunc(maps.Values(newest), func(a, b sight) int { return cmp.Compare(a.name, b.name) })
 }
 
 // inherit shows a ghost that has answered, in place of a later start that is gone. What

@@ -10,7 +10,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -73,7 +72,7 @@ func (e *Engine) seenVoters() (names []string) {
 	seen := slices.DeleteFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
 		return p.Phase != config.PhaseFormed || p.Cluster != cluster || !p.Voter || p.Dead
 	})
-	sorting.Sort(seen, func(a, b config.Peer) int { return cmp.Compare(a.RaftID, b.RaftID) })
+	slices.SortFunc(seen, func(a, b config.Peer) int { return cmp.Compare(a.RaftID, b.RaftID) })
 	for _, p := range seen {
 		names = append(names, p.Name)
 	}

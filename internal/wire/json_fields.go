@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // jsonStruct has the fields of a struct as encoding/json sees them, with their paths as Index.
@@ -23,8 +21,8 @@ func jsonStructOf(t reflect.Type) *jsonStruct {
 		var all jsonStruct
 		all.add(t, nil, nil)
 		byDepth := func(a, b reflect.StructField) int { return len(a.Index) - len(b.Index) }
-		sorting.Stable(all.named, byDepth)
-		sorting.Stable(all.fallback, byDepth)
+		slices.SortStableFunc(all.named, byDepth)
+		slices.SortStableFunc(all.fallback, byDepth)
 
 		s := &jsonStruct{}
 		for _, f := range all.named {

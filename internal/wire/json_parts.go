@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/internal/wire/rawjson"
 )
 
@@ -285,7 +284,7 @@ var namedFields memo[[]namedField]
 func findField(t reflect.Type, key string) (f namedField, found bool) {
 	all := namedFields.of(t, func(t reflect.Type) []namedField {
 		all := listFields(t, nil, false)
-		sorting.Stable(all, func(a, b namedField) int { return a.depth() - b.depth() })
+		slices.SortStableFunc(all, func(a, b namedField) int { return a.depth() - b.depth() })
 		return all
 	})
 

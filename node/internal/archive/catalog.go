@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/node/backup"
 )
 
@@ -48,7 +47,7 @@ type catalog struct {
 }
 
 func newCatalog(objects []backup.Object) (c catalog) {
-	for _, o := range sorting.Sorted(slices.Values(objects), func(a, b backup.Object) int { return cmp.Compare(b.Name, a.Name) }) {
+	for _, o := range slices.SortedFunc(slices.Values(objects), func(a, b backup.Object) int { return cmp.Compare(b.Name, a.Name) }) {
 		f := file{name: path.Base(o.Name), size: o.Size}
 		parts := nameForm.FindStringSubmatch(f.name)
 		if parts == nil {

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/address"
-	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -155,7 +154,7 @@ func (a addrChoice) basisOf(ip netip.Addr, own []assigned) basis {
 
 // preferred returns the distinct addresses of the preferred IP version, or else those of the other.
 func (a addrChoice) preferred(ips []netip.Addr) []netip.Addr {
-	ips = slices.Compact(sorting.Sorted(slices.Values(ips), netip.Addr.Compare))
+	ips = slices.Compact(slices.SortedFunc(slices.Values(ips), netip.Addr.Compare))
 	other := func(ip netip.Addr) bool { return ip.Is6() != a.preferIPv6 }
 	if wanted := slices.DeleteFunc(slices.Clone(ips), other); len(wanted) > 0 {
 		return wanted

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // division is the memory of a full cluster, by its prospects.
@@ -118,7 +117,7 @@ func backlogBytes(holders []Holder) (n int64) {
 
 // mainHolders returns the largest holder of each kind and cause that matters, beginning with the largest kind.
 func mainHolders(idle []Holder, o *machine.Occupancy) (kinds []Holder) {
-	sorting.Sort(idle, func(a, b Holder) int {
+	slices.SortFunc(idle, func(a, b Holder) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 	})
 	for _, h := range idle {
@@ -129,7 +128,7 @@ func mainHolders(idle []Holder, o *machine.Occupancy) (kinds []Holder) {
 			kinds = append(kinds, h)
 		}
 	}
-	sorting.Stable(kinds, func(a, b Holder) int { return cmp.Compare(b.total(), a.total()) })
+	slices.SortStableFunc(kinds, func(a, b Holder) int { return cmp.Compare(b.total(), a.total()) })
 
 	// A smaller kind matters if freeing it would go far to make room, or if it may be a stage of work that is refused.
 	refused := slices.ContainsFunc(kinds, func(h Holder) bool { return h.Cause == Unfinished })

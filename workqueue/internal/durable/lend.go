@@ -3,12 +3,12 @@ package durable
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/seam/queuehost"
-	"github.com/clatter-go/clatter/internal/sorting"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -280,7 +280,7 @@ func (d *Queue) Thieves() (all []queuetype.NodeLoad) {
 	for node, n := range d.taken {
 		all = append(all, queuetype.NodeLoad{Node: node, Running: running[node], Taken: n})
 	}
-	sorting.Sort(all, func(a, b queuetype.NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(all, func(a, b queuetype.NodeLoad) int { return strings.Compare(a.Node, b.Node) })
 	return all
 }
 

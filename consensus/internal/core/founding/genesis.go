@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
-
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // Identity is a node that may take part in a founding. A wiped directory is a new
@@ -71,7 +69,7 @@ func (g *Genesis) Has(id uint64) bool {
 // is deterministic, so that two proposers who heard the same promises propose the same voters.
 func seat(candidates []Identity, n int) []Identity {
 	perZone := map[string]int{}
-	left := sorting.Sorted(slices.Values(candidates), byID)
+	left := slices.SortedFunc(slices.Values(candidates), byID)
 	var voters []Identity
 	for len(voters) < n && len(left) > 0 {
 		best := 0
@@ -91,7 +89,7 @@ func seat(candidates []Identity, n int) []Identity {
 		voters = append(voters, left[best])
 		left = slices.Delete(left, best, best+1)
 	}
-	sorting.Sort(voters, byID)
+	slices.SortFunc(voters, byID)
 	return voters
 }
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/clatter-go/clatter/internal/forming"
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // Ballot orders proposals. The id keeps those of two proposers in one round apart: with
@@ -188,7 +188,7 @@ func (p *Round) OnVote(rep Reply) *Genesis {
 	for _, v := range p.votes {
 		ids = append(ids, v)
 	}
-	sorting.Sort(ids, byID)
+	slices.SortFunc(ids, byID)
 	if p.rules.enough(ids) != nil {
 		return nil
 	}

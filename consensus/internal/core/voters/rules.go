@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/sorting"
 )
 
 // How a dead voter is replaced, with a, b and c as voters and d as standby:
@@ -170,7 +168,7 @@ func (p *Pilot) prune(v *View) Step {
 		return Step{}
 	}
 	// The one whose zone has most of them; who was demoted knows it by now, since it is ready.
-	sorting.Sort(live, func(a, b Seat) int {
+	slices.SortFunc(live, func(a, b Seat) int {
 		return cmp.Or(cmp.Compare(zoned(v.Seats, b.Zone), zoned(v.Seats, a.Zone)), cmp.Compare(b.ID, a.ID))
 	})
 	return Step{Kind: Remove, Out: live[0].ID, Why: fmt.Sprintf("%d standbys, and the target is %d", len(live), p.want(v))}
