@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/wait/faketime"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inside"
 )
@@ -26,7 +25,7 @@ func Explore(t *testing.T, seeds int, test func(t *testing.T, seed uint64)) {
 	if seeds < 1 || test == nil {
 		t.Fatalf("nodetest: Explore needs a test and at least 1 seed; it got %d seeds", seeds)
 	}
-	if faketime.Active() {
+	if inBubble() {
 		t.Fatal("nodetest: Explore starts a synctest bubble for each seed: call it outside synctest.Test")
 	}
 	for seed := uint64(1); seed <= uint64(seeds); seed++ {

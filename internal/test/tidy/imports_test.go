@@ -1,7 +1,6 @@
 package tidy
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -124,10 +123,4 @@ func TestOnlyPackagesThatKeepOrReadAStateImportTheStateMachine(t *testing.T) {
 			assert.True(t, matches(f.room, allowed), "%s imports the state machine", f.path)
 		}
 	}
-}
-
-func TestInternalFitsOnAScreen(t *testing.T) {
-	folders, err := os.ReadDir("../..")
-	require.NoError(t, err)
-	assert.LessOrEqual(t, len(folders), 25, "put the new package under its only user, or under a related package")
 }

@@ -1,4 +1,4 @@
-package faketime
+package nodetest
 
 import (
 	"testing"
@@ -9,12 +9,12 @@ import (
 )
 
 func TestABubbleIsRecognizedAtAnyDate(t *testing.T) {
-	require.False(t, Active())
+	require.False(t, inBubble())
 
 	today := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		require.True(t, Active())
+		require.True(t, inBubble())
 		time.Sleep(time.Until(today))
-		require.True(t, Active())
+		require.True(t, inBubble())
 	})
 }
