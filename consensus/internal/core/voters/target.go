@@ -1,8 +1,8 @@
 package voters
 
 import (
+	"cmp"
 	"slices"
-	"sort"
 )
 
 // Setting is the number of voters that one member is configured with.
@@ -16,7 +16,7 @@ type Setting struct {
 // depend on who leads, one new node raises it, and one mistyped node cannot lower it.
 func Target(settings []Setting) (voters int) {
 	newest := slices.Clone(settings)
-	sort.Slice(newest, func(i, j int) bool { return newest[i].Boot > newest[j].Boot })
+	slices.SortFunc(newest, func(a, b Setting) int { return cmp.Compare(b.Boot, a.Boot) })
 	for _, s := range newest {
 		if s.Boot >= newest[len(newest)/2].Boot {
 			voters = max(voters, s.Voters)

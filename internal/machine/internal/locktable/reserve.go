@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sort"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
@@ -36,11 +35,9 @@ func (r Reservations) Covering(c *command.Txn) (hold command.HoldRef, ok bool) {
 }
 
 func (r Reservations) holds() []command.HoldRef {
-	refs := slices.Collect(maps.Keys(r))
-	sort.Slice(refs, func(i, j int) bool {
-		return cmp.Or(cmp.Compare(refs[i].Session, refs[j].Session), cmp.Compare(refs[i].Seq, refs[j].Seq)) < 0
+	return slices.SortedFunc(maps.Keys(r), func(a, b command.HoldRef) int {
+		return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
 	})
-	return refs
 }
 
 // Fields codes the reservations in the order of their holds.
