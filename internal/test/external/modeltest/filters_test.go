@@ -156,7 +156,8 @@ func (c *call) redrive(f workqueue.Filter) error {
 			x.markRedriven()
 		}
 	}
-	return tolerate(err, c.queue.config.MaxReady > 0, workqueue.ErrFull)
+	capsKeys := limited(c.queue.overrides.MaxReadyPerKey, c.queue.config.MaxReadyPerKey)
+	return tolerate(err, c.queue.config.MaxReady > 0 || capsKeys, workqueue.ErrFull)
 }
 
 func (x *task) markRedriven() {
