@@ -206,7 +206,7 @@ func TestFullKeyTakesSmallCallsBesideOneThatNeverFits(t *testing.T) {
 
 	ratio := acceptedBeside(1) / acceptedBeside(0)
 	t.Logf("%.2f", ratio)
-	assert.Greater(t, ratio, 0.65, "the key's window takes about 5 of the 50 round trips to open")
+	assert.Greater(t, ratio, 0.65, "the key's window takes a few of the 50 round trips to open")
 }
 
 // Some callers give up while they wait for the answer to another.
@@ -282,5 +282,26 @@ func TestFullKeyAnswersAgainRightAfterAStall(t *testing.T) {
 		callers.Wait()
 		require.Positive(t, stalled.Load())
 		require.Zero(t, recovered.Load())
+	})
+}
+
+func TestFullKeyTakesABurstSoonAfterItWasEmptied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 40 * time.Millisecond
+		ctx, q, key := t.Context(), fullKeyQueue(t), workqueue.FairKey("full")
+		_, err := q.Submit(ctx, 0, key)
+		require.ErrorIs(t, err, workqueue.ErrFull)
+		require.NoError(t, q.OverrideKey(ctx, "full", workqueue.Overrides{MaxReadyPerKey: 2000}))
+
+		began := time.Now()
+		var callers sync.WaitGroup
+		for range 300 {
+			callers.Go(func() {
+				_, err := q.Submit(ctx, 0, key)
+				assert.NoError(t, err)
+			})
+		}
+		callers.Wait()
+		assert.Less(t, time.Since(began), 6*roundTrip)
 	})
 }

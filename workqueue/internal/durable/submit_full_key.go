@@ -12,8 +12,10 @@ import (
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
-// maxFullKeys bounds the fair keys of a queue whose refusals are remembered.
-const maxFullKeys = 1024
+const (
+	maxFullKeys  = 1024 // of a queue, whose refusals are remembered
+	windowGrowth = 8    // tasks for each accepted one, so that a key with room has its whole window after three round trips
+)
 
 // fullKey is a fair key that has recently refused a submission. It limits the calls that ask the cluster, so that any
 // number of them leave the outbox to other keys: those that fit into its window ask, and one more, the probe. As with
@@ -103,7 +105,7 @@ func (k *fullKey) end(c *keyCall, err error, abandoned bool, now time.Duration) 
 
 	switch {
 	case err == nil:
-		k.window = min(k.window+tasks, flightTasks)
+		k.window = min(k.window+windowGrowth*tasks, flightTasks)
 	case c.sub.refusedByKey(err):
 		if c.verdict == keyInWindow {
 			k.window = max(k.window-tasks, 0)
