@@ -291,8 +291,8 @@ func (k *Keeper) keepAlive(ctx context.Context, due ...*Session) ([]command.Sess
 	case res.Code != command.OK:
 		return nil, outcome.Refused("renew", res)
 	}
-	var ans command.KeepAliveAnswer
-	if err := command.Decode(res.Body, &ans); err != nil || len(ans.States) != len(due) {
+	ans, err := m.Answer(&res)
+	if err != nil || len(ans.States) != len(due) {
 		return nil, errors.Join(fmt.Errorf("%w: %d states of %d sessions", errMalformed, len(ans.States), len(due)), err)
 	}
 	return ans.States, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 )
 
 // wait is an Acquire from before it is sent until it is a hold or given up.
@@ -200,7 +201,7 @@ func (s *Session) askFor(ctx context.Context, waits map[uint64]*wait) (complete 
 
 func (s *Session) askOne(ctx context.Context, seq uint64, w *wait) (answered bool) {
 	// Limit, because nobody wants to know its place: to count thousands of them would hold up the replica.
-	res, err := s.keeper.Query(ctx, &command.Query{Kind: command.QueryWait, Session: s.id, Seq: seq, Space: w.space, Name: w.name, Limit: 1})
+	state, err := ask.Wait(w.space, w.name, s.id, seq, 1).From(ctx, s.keeper)
 	if errors.Is(err, consensus.ErrDenied) {
 		s.mu.Lock()
 		w.denied = err
@@ -211,11 +212,11 @@ func (s *Session) askOne(ctx context.Context, seq uint64, w *wait) (answered boo
 	if err != nil {
 		return false
 	}
-	switch res.Code {
-	case command.OK:
-		s.tell(command.Event{Kind: command.EventGranted, Session: s.id, Seq: seq, Token: res.Token, Body: res.Body})
-	case command.TooMany:
-		s.tell(command.Event{Kind: command.EventTurnedAway, Session: s.id, Seq: seq, N: res.N})
+	switch {
+	case state.Granted:
+		s.tell(command.Event{Kind: command.EventGranted, Session: s.id, Seq: seq, Token: state.Token, Body: state.Grants})
+	case state.TooMany:
+		s.tell(command.Event{Kind: command.EventTurnedAway, Session: s.id, Seq: seq, N: state.Permits})
 	}
 	return true
 }

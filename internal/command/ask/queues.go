@@ -78,6 +78,11 @@ func Schedule(queue, name string) Query[command.CronAnswer] {
 	return answeredBy[command.CronAnswer](command.Query{Kind: command.QuerySchedule, Name: queue, After: name})
 }
 
+// ScheduleStamp reads the highest [command.CronRecord] Stamp in the cluster. The caller must be allowed to read the queue.
+func ScheduleStamp(queue string) Query[uint64] {
+	return converted(Schedule(queue, "").Raw, onlyOK, number[uint64])
+}
+
 // Runners is [Schedule] with only the runners that have lately renewed a session.
 func Runners(queue, name string) Query[command.CronAnswer] {
 	return answeredBy[command.CronAnswer](command.Query{Kind: command.QueryRunners, Name: queue, After: name})
