@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 )
 
 // BackupInfo describes a backup; see [InspectBackup].
@@ -33,8 +33,9 @@ func InspectBackup(r io.Reader) (BackupInfo, error) {
 	if err != nil {
 		return BackupInfo{}, fmt.Errorf("inspect: %w", err)
 	}
-	var summary command.Summary
-	if err := decoded(m.Query(&command.Query{Kind: command.QuerySummary}), &summary); err != nil {
+	q := ask.Summary(0).Named("refused")
+	summary, err := q.Answer(m.Query(&q.Raw), nil)
+	if err != nil {
 		return BackupInfo{}, fmt.Errorf("inspect: %w", &BackupError{err.Error()})
 	}
 	contents := stateOf(&summary)

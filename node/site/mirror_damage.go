@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
 	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/wait"
@@ -139,11 +140,11 @@ func (m *mirror) noteDamage(found damage, upTo kv.Rev, err error) error {
 
 // restartChecks forgets all damage. The caller must then read the whole copy.
 func (m *mirror) restartChecks(ctx context.Context) error {
-	res, err := primitive.Keys.Keeper(m.local).Query(ctx, &command.Query{Kind: command.QueryKey, Name: m.to})
+	rev, err := ask.Revision(m.to).From(ctx, primitive.Keys.Keeper(m.local))
 	if err != nil {
 		return fmt.Errorf("check the copy: %w", err)
 	}
-	m.damage, m.checked = intact, kv.Rev(res.Rev)
+	m.damage, m.checked = intact, kv.Rev(rev)
 	return nil
 }
 
@@ -181,23 +182,20 @@ func (m *mirror) repairDamage(ctx context.Context) error {
 // checkedCursor reads the cursor of the copy, which counts as not synced if the copy has been damaged since.
 // A node that may read only the cursor relies on the mirror to notice that.
 func (h copyHistory) checkedCursor(ctx context.Context) (cursor, error) {
-	res, err := primitive.Keys.Keeper(h.local).QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: MirrorPrefix + h.to}, h.old)
-	if err == nil && res.Code == command.NotFound {
+	q := ask.KeyAndRevision(MirrorPrefix + h.to).Named("read keys")
+	key, err := q.Answer(primitive.Keys.Keeper(h.local).QueryStale(ctx, &q.Raw, h.old))
+	if err == nil && !key.Found {
 		err = kv.ErrNotFound
-	}
-	var e command.KeyEntry
-	if err == nil {
-		err = decodeAnswer(res, &e)
 	}
 	if err != nil {
 		return cursor{}, err
 	}
-	c := decodeCursor(kv.Entry{Key: e.Key, Value: e.Value, Rev: kv.Rev(e.Rev)})
+	c := decodeCursor(kv.Entry{Key: key.Entry.Key, Value: key.Entry.Value, Rev: kv.Rev(key.Entry.Rev)})
 	if !c.Synced {
 		return c, nil
 	}
 
-	h.until = kv.Rev(res.Rev) // the mirror may have written again by now
+	h.until = kv.Rev(key.Rev) // the mirror may have written again by now
 	found, _, err := h.sinceCursor(ctx, &c)
 	if err != nil && !errors.Is(err, consensus.ErrDenied) {
 		return cursor{}, err

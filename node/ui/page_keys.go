@@ -80,24 +80,25 @@ func (d *dashboard) keys(ctx context.Context, r request) (any, error) {
 
 // children reads one page of a directory, and the key that equals the prefix if there is one.
 func (d *dashboard) children(ctx context.Context, prefix, after string) (page command.KeyList, stale bool, err error) {
+	key := ask.Key(prefix)
 	for {
 		// A scan that continues needs a recent revision, which the read of any key returns.
-		exact, _, err := d.ask(ctx, &command.Query{Kind: command.QueryKey, Name: prefix})
+		exact, _, err := d.ask(ctx, &key.Raw)
 		if err != nil {
 			return page, false, err
 		}
-		res, stale, err := d.ask(ctx, &command.Query{Kind: command.QueryChildren, Name: prefix, After: after, Rev: exact.Rev, Limit: pageSize})
+		scan := ask.Children(prefix, after, exact.Rev, pageSize)
+		res, stale, err := d.ask(ctx, &scan.Raw)
 		if err != nil {
 			return page, false, err
 		}
 		if res.Code == command.Compacted && ctx.Err() == nil {
 			continue
 		}
-		if err := decode(res, &page); err != nil {
+		if page, err = scan.Answer(res, nil); err != nil {
 			return page, false, err
 		}
-		var e command.KeyEntry
-		if decode(exact, &e) == nil {
+		if e, err := key.Answer(exact, nil); err == nil {
 			page.Entries = append([]command.KeyEntry{e}, page.Entries...)
 		}
 		return page, stale, nil

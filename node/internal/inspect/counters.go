@@ -21,7 +21,7 @@ type Counter struct {
 
 // Counters returns one page of the counters with a prefix. next is the after of the next page, or "".
 func (in *Inspector) Counters(ctx context.Context, prefix, after string, most int) (rows []Counter, next string, err error) {
-	page, err := ask.Counters(prefix, after, uint64(most)).From(ctx, in.ledger)
+	page, err := in.read(ctx, ask.Counters(prefix, after, uint64(most)))
 	if err != nil {
 		return nil, "", fmt.Errorf("list counters: %w", err)
 	}

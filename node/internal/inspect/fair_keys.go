@@ -79,7 +79,7 @@ func fairKeyOf(m *command.FairKeyStats) FairKey {
 
 // FairKeys returns the largest keys of a queue, at most [command.MaxListedKeys].
 func (in *Inspector) FairKeys(ctx context.Context, queue string) (FairKeys, error) {
-	m, err := ask.FairKeys(queue).From(ctx, in.ledger)
+	m, err := in.read(ctx, ask.FairKeys(queue))
 	if err != nil {
 		return FairKeys{}, fmt.Errorf("list the keys of %s: %w", display.Quote(queue), err)
 	}
@@ -100,7 +100,7 @@ func (in *Inspector) FairKey(ctx context.Context, queue, key string) (FairKey, e
 		return FairKey{}, err
 	}
 
-	m, err := ask.FairKey(queue, key).From(ctx, in.ledger)
+	m, err := in.read(ctx, ask.FairKey(queue, key))
 	if err != nil {
 		return FairKey{}, fmt.Errorf("key %s of %s: %w", display.Quote(key), display.Quote(queue), err)
 	}

@@ -55,7 +55,7 @@ type Bucket struct {
 
 // Limiters returns one page of the limiters with a prefix. next is the after of the next page, or "".
 func (in *Inspector) Limiters(ctx context.Context, prefix, after string, most int) (rows []Limiter, next string, err error) {
-	page, err := ask.Limiters(prefix, after, uint64(most)).From(ctx, in.ledger)
+	page, err := in.read(ctx, ask.Limiters(prefix, after, uint64(most)))
 	if err != nil {
 		return nil, "", fmt.Errorf("list limiters: %w", err)
 	}
@@ -81,7 +81,7 @@ func (in *Inspector) Limiter(ctx context.Context, name, start string, most int) 
 	if why := command.NameProblem(name); why != "" {
 		return LimiterKeys{}, invalid("limiter %s", why)
 	}
-	page, err := ask.Buckets(name, start, uint64(most)+1, time.Now()).From(ctx, in.ledger)
+	page, err := in.read(ctx, ask.Buckets(name, start, uint64(most)+1, time.Now()))
 	if errors.Is(err, ask.ErrNotFound) {
 		err = ErrNoLimiter
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
@@ -22,15 +23,10 @@ const (
 
 // Lock describes a lock, a semaphore or an election. A name that the cluster does not know is free.
 func (in *Inspector) Lock(ctx context.Context, space command.Space, name string) (command.LockInfo, error) {
-	info := command.LockInfo{Name: name}
-	res, err := in.ledger.Query(ctx, &command.Query{Kind: command.QueryLock, Space: space, Name: name})
-	if err != nil || res.Code == command.NotFound {
-		return info, err
+	info, err := ask.Lock(space, name, 0).Named("refused").From(ctx, in.ledger)
+	if errors.Is(err, ask.ErrNotFound) {
+		return command.LockInfo{Name: name}, nil
 	}
-	if err := outcome.Refused("refused", res); err != nil {
-		return info, err
-	}
-	err = command.Decode(res.Body, &info)
 	return info, err
 }
 

@@ -63,7 +63,7 @@ func (in *Inspector) Schedule(ctx context.Context, queue, name string) (Schedule
 
 	var page command.CronList
 	if s.StoredCrons > 0 {
-		if page, err = ask.StoredScheduleFrom(queue, name).From(ctx, in.ledger); err != nil {
+		if page, err = in.read(ctx, ask.StoredScheduleFrom(queue, name)); err != nil {
 			return Schedule{}, err
 		}
 	}
@@ -76,7 +76,7 @@ func (in *Inspector) Schedule(ctx context.Context, queue, name string) (Schedule
 // statsOfExisting returns the statistics of a queue with its registered schedules.
 func (in *Inspector) statsOfExisting(ctx context.Context, queue string) (s command.QueueStats, err error) {
 	err = in.withExisting(ctx, queue, func(*workqueue.Queue[rawPayload]) error {
-		s, err = ask.QueueStats(queue).From(ctx, in.ledger)
+		s, err = in.read(ctx, ask.QueueStats(queue))
 		return err
 	})
 	return s, err
@@ -89,7 +89,7 @@ func (in *Inspector) listSchedules(ctx context.Context, queue string, s *command
 		all = append(all, scheduleOf(queue, &s.Crons[i], false))
 	}
 	for after, more := "", s.StoredCrons > 0; more; {
-		page, err := ask.StoredSchedules(queue, after).From(ctx, in.ledger)
+		page, err := in.read(ctx, ask.StoredSchedules(queue, after))
 		if err != nil {
 			return nil, err
 		}

@@ -138,9 +138,9 @@ func (l *seenLedger) nextRun(ctx context.Context, c *command.Sweep) (first comma
 			return 0, 0, nil
 		}
 
-		list, err := ask.Tasks(ask.TaskSearch{
+		list, err := l.in.read(ctx, ask.Tasks(ask.TaskSearch{
 			Queue: c.Queue, Key: c.Key, Filter: c.Filter, From: l.seen[i], Limit: min(minLookahead+2*l.lastRun, MaxPage),
-		}).From(ctx, l.in.ledger)
+		}))
 		if err != nil {
 			return 0, 0, err
 		}
