@@ -158,6 +158,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id datadir.I
 	others := peers{parts.wire, parts.members, engine.NewPeerGate(parts.engine)}
 	completeWiring(n, others)
 	n.sessions = lease.NewKeeper(&observed{parts.engine.Client(), &parts.host.Node}, &parts.host.Node, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
+	n.sessions.Unobserved = parts.engine.Client()
 	n.counter, n.limiter, n.barrier = primitive.Counters.On(n.sessions), primitive.Limiters.On(n.sessions), primitive.Barriers.On(n.sessions)
 	if id.Again {
 		n.succeed(cfg.Logger)

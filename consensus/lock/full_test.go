@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -37,7 +37,7 @@ func TestDowngradeUsesHeadroomAndReleasesTheLockWhenNoneIsLeft(t *testing.T) {
 		require.NoError(t, err)
 		swap := command.Encode(&command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, kv.MaxValue), WantOld: true}}})
 		for seq := range uint64(answers/kv.MaxValue + 1) {
-			_, err = hidden.Of(n).Client.Do(ctx, command.Cmd{Session: command.SessionID(ballast.ID()), Seq: seq + 1, Op: command.OpTxn, Body: swap}, nil)
+			_, err = primitive.Keeper(n).Unobserved.Do(ctx, command.Cmd{Session: command.SessionID(ballast.ID()), Seq: seq + 1, Op: command.OpTxn, Body: swap}, nil)
 			require.NoError(t, err)
 		}
 

@@ -17,7 +17,6 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/lease"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
 	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/seam/wiring"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -43,7 +42,7 @@ func (c keeperClient) KV(prefix string) *kv.KV       { return primitive.Keys.KV(
 
 func TestAResultIsStoredAfterABriefOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := &overloaded{Cluster: hidden.Of(nodetest.Single(t)).Client}
+		cluster := &overloaded{Cluster: primitive.Keeper(nodetest.Single(t)).Unobserved}
 		keeper := lease.NewKeeper(cluster, wiring.None, "busy", 1, 0, 10*time.Second, time.Second, slog.New(slog.DiscardHandler))
 		defer keeper.Close()
 		for _, want := range []bool{false, true} {

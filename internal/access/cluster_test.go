@@ -32,7 +32,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/consensus/twophase"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -165,7 +165,7 @@ func uses(ctx context.Context, n *node.Node) map[string]use {
 		"append":   {node.KindKey, func(s string) error { return errOf(keys.Append(ctx, s+"/", nil)) }},
 		"scan":     {node.KindKey, func(s string) error { return first(keys.Scan(ctx, s)) }},
 		"stale":    {node.KindKey, func(s string) error { return first(keys.Scan(ctx, s, kv.Stale(time.Minute))) }},
-		"watch":    {node.KindKey, func(s string) error { return first(hidden.Of(n).Client.Watch(ctx, command.TopicKeys, s, 0)) }},
+		"watch":    {node.KindKey, func(s string) error { return first(primitive.Keeper(n).Unobserved.Watch(ctx, command.TopicKeys, s, 0)) }},
 		"resync":   {node.KindKey, func(s string) error { return first(keys.Watch(ctx, s, kv.Resync())) }},
 		"once key": {node.KindOnceKey, func(s string) error { return errOf(n.Counter("app/c").Add(ctx, 1, counter.OnceKey(s))) }},
 		"mutex": {node.KindLock, func(s string) error {
@@ -366,24 +366,24 @@ func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
 		n, id := c.Node(unguarded), command.SessionID(other.ID())
 		own := must(n.Session(ctx, time.Minute))
 		send := func(s command.SessionID, op command.Op, body command.Message) error {
-			return errOf(hidden.Of(n).Client.Do(ctx, command.Cmd{Session: s, Seq: 1000, Op: op, Body: command.Encode(body)}, nil))
+			return errOf(primitive.Keeper(n).Unobserved.Do(ctx, command.Cmd{Session: s, Seq: 1000, Op: op, Body: command.Encode(body)}, nil))
 		}
 		mine, ref := command.SessionID(own.ID()), command.HoldRef{Session: id, Seq: 1}
 		for what, err := range map[string]error{
 			"close":     send(id, command.OpCloseSession, &command.CloseSession{}),
 			"batch":     send(id, command.OpSubmitBatch, &command.Batch{}),
-			"replay":    errOf(hidden.Of(n).Client.Do(ctx, command.Cmd{Session: id, Seq: 1, Floor: 1000, Op: command.OpSuspend}, nil)),
+			"replay":    errOf(primitive.Keeper(n).Unobserved.Do(ctx, command.Cmd{Session: id, Seq: 1, Floor: 1000, Op: command.OpSuspend}, nil)),
 			"renew":     send(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{mine, id}}),
 			"name":      send(0, command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "n3"}),
 			"ephemeral": send(mine, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "app/k", Session: id}}}),
 			"guard":     send(mine, command.OpTxn, &command.Txn{Guards: []command.Guard{{Space: command.SpaceLock, Name: "app/m", Hold: ref}}}),
 			"lineage":   send(mine, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "app/n", Lineage: []command.HoldRef{ref}}),
-			"query":     errOf(hidden.Of(n).Client.Query(ctx, &command.Query{Kind: command.QuerySession, Session: id})),
+			"query":     errOf(primitive.Keeper(n).Unobserved.Query(ctx, &command.Query{Kind: command.QuerySession, Session: id})),
 		} {
 			assert.Equal(t, node.ActionAdmin, requireDenied(t, err, what).Action, what)
 		}
 
-		require.NoError(t, errOf(hidden.Of(c.Node(app)).Client.Do(ctx, command.Cmd{
+		require.NoError(t, errOf(primitive.Keeper(c.Node(app)).Unobserved.Do(ctx, command.Cmd{
 			Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 1e11, Node: "n3", Boot: 1, Origin: 7}),
 		}, nil)))
 		_ = requireDenied(t, send(0, command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "n4", Boot: 2, Origin: 7}), "origin")
@@ -391,12 +391,12 @@ func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
 		// A session that does not exist yet could be anybody's when the command is applied.
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_, err := hidden.Of(n).Client.Do(brief, command.Cmd{Session: id + 1000, Seq: 1, Op: command.OpCloseSession}, nil)
+		_, err := primitive.Keeper(n).Unobserved.Do(brief, command.Cmd{Session: id + 1000, Seq: 1, Op: command.OpCloseSession}, nil)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 
 		// The grant goes to the session's owner, although another node has asked for its events.
 		var stolen atomic.Int32
-		defer hidden.Of(n).Client.Route(id, func(e command.Event) {
+		defer primitive.Keeper(n).Unobserved.Route(id, func(e command.Event) {
 			if e.Kind != command.EventResync {
 				stolen.Add(1)
 			}
@@ -527,7 +527,7 @@ func TestAPanicRefusesAndTheLeaderChecksItsOwnRequests(t *testing.T) {
 			n := c.Node(i)
 			for _, err := range []error{
 				errOf(n.KV("").Put(ctx, "app/panic", nil)), errOf(n.KV("").Get(ctx, "app/panic")),
-				errOf(n.KV("").Get(ctx, "app/panic", kv.Stale(time.Minute))), first(hidden.Of(n).Client.Watch(ctx, command.TopicKeys, "app/panic", 0)),
+				errOf(n.KV("").Get(ctx, "app/panic", kv.Stale(time.Minute))), first(primitive.Keeper(n).Unobserved.Watch(ctx, command.TopicKeys, "app/panic", 0)),
 				n.Admin().Snapshot(ctx, new(bytes.Buffer)), n.Admin().Transfer(ctx, "n1"),
 			} {
 				assert.Equal(t, "Authorize panicked", requireDenied(t, err, n.Name()).Reason)
@@ -551,18 +551,18 @@ func TestAfterAPermissionIsWithdrawnHoldsEndAndCopiesKeepTheirAnswers(t *testing
 		n := c.Node(app)
 		held, s := must(n.Mutex("app/m").Lock(ctx)), must(n.Session(ctx, time.Minute))
 		add := command.Cmd{Session: command.SessionID(s.ID()), Seq: 1, Op: command.OpAdd, Body: command.Encode(&command.Add{Name: "app/c", Delta: 7})}
-		require.NoError(t, errOf(hidden.Of(n).Client.Do(ctx, add, nil)))
+		require.NoError(t, errOf(primitive.Keeper(n).Unobserved.Do(ctx, add, nil)))
 		withdrawn.Store(true)
-		assert.EqualValues(t, 7, must(hidden.Of(n).Client.Do(ctx, add, nil)).N)
+		assert.EqualValues(t, 7, must(primitive.Keeper(n).Unobserved.Do(ctx, add, nil)).N)
 		add.Seq++
-		_ = requireDenied(t, errOf(hidden.Of(n).Client.Do(ctx, add, nil)), "a new command")
+		_ = requireDenied(t, errOf(primitive.Keeper(n).Unobserved.Do(ctx, add, nil)), "a new command")
 		require.NoError(t, held.Unlock(ctx))
 		require.NoError(t, errOf(c.Node(0).Mutex("app/m").TryLock(ctx)))
 
 		// Acknowledging the numbers of the session's next process does not make its commands copies.
 		add.Seq = command.Sequences(1) + 1
-		require.NoError(t, errOf(hidden.Of(n).Client.Do(ctx, command.Cmd{Session: add.Session, Seq: 3, Done: []uint64{add.Seq}, Op: command.OpLend}, nil)))
-		_ = requireDenied(t, errOf(hidden.Of(n).Client.Do(ctx, add, nil)), "a command of the next process")
+		require.NoError(t, errOf(primitive.Keeper(n).Unobserved.Do(ctx, command.Cmd{Session: add.Session, Seq: 3, Done: []uint64{add.Seq}, Op: command.OpLend}, nil)))
+		_ = requireDenied(t, errOf(primitive.Keeper(n).Unobserved.Do(ctx, add, nil)), "a command of the next process")
 	}, nodetest.Configure(func(_ int, c *node.Config) {
 		c.Authorize = node.AuthorizeFunc(func(a node.Access) error {
 			if withdrawn.Load() {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -154,7 +154,7 @@ func TestAChangeEndsTheLongCallsThatItForbidsAndNoOthers(t *testing.T) {
 		require.NoError(t, held.Verify(ctx))
 		require.NoError(t, held.Unlock(ctx))
 		inspect := command.Query{Kind: command.QueryLock, Space: command.SpaceLock, Name: "lost"}
-		require.NotContains(t, string(must(hidden.Of(c.Node(0)).Client.Query(ctx, &inspect)).Body), n.Name(), "the wait was not withdrawn")
+		require.NotContains(t, string(must(primitive.Keeper(c.Node(0)).Unobserved.Query(ctx, &inspect)).Body), n.Name(), "the wait was not withdrawn")
 
 		refusals := func() (sum uint64) {
 			for i := range 3 {

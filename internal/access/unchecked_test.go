@@ -14,7 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -83,7 +83,7 @@ func TestAFollowerWithoutThePolicyServesNoState(t *testing.T) {
 		for what, read := range map[string]func(context.Context) error{
 			"stale": func(ctx context.Context) error { return errOf(n.KV("").Get(ctx, "other/k", kv.Stale(time.Hour))) },
 			"watch": func(ctx context.Context) error {
-				return first(hidden.Of(n).Client.Watch(ctx, command.TopicKeys, "other/", 0))
+				return first(primitive.Keeper(n).Unobserved.Watch(ctx, command.TopicKeys, "other/", 0))
 			},
 			"backup": func(ctx context.Context) error { return n.Admin().Snapshot(ctx, new(bytes.Buffer)) },
 		} {
@@ -93,7 +93,7 @@ func TestAFollowerWithoutThePolicyServesNoState(t *testing.T) {
 		}
 		c.Heal()
 		require.ErrorIs(t, errOf(n.KV("").Get(ctx, "app/k", kv.Stale(time.Hour))), kv.ErrNotFound)
-		require.NoError(t, first(hidden.Of(n).Client.Watch(ctx, command.TopicKeys, "app/", 0)))
+		require.NoError(t, first(primitive.Keeper(n).Unobserved.Watch(ctx, command.TopicKeys, "app/", 0)))
 
 		require.NoError(t, c.Node(0).Admin().Transfer(ctx, "n1"))
 		require.NoError(t, errOf(n.KV("").Put(ctx, "app/k", nil)))

@@ -24,8 +24,7 @@ type Cluster interface {
 	Unserved(ctx context.Context) error
 }
 
-// Local is the hidden part of a node.Node.
+// Local is the hidden part of a node.Node. An interface that only a node may implement embeds hidden.Owner[Local].
 type Local struct {
-	Client Cluster // reports to no hooks
-	Host   any     // opaque; see inside.Host
+	Host any // opaque; see inside.Host
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
@@ -135,7 +135,7 @@ func TestANewNodeWithSeedsInTwoClustersEndsUpInExactlyOne(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		groups := [][]int{{0, 1, 2}, {3, 4, 5}}
 		home := 0
-		if hidden.Of(c.Node(6)).Client.Genesis() == hidden.Of(c.Node(3)).Client.Genesis() {
+		if primitive.Keeper(c.Node(6)).Genesis() == primitive.Keeper(c.Node(3)).Genesis() {
 			home = 1
 		}
 		groups[home] = append(groups[home], 6)
@@ -169,10 +169,10 @@ func TestANewNodeAtTheAddressOfAFailedMemberIsNotPulledIn(t *testing.T) {
 		c.Reconfigure(6, func(cfg *node.Config) { cfg.Name, cfg.Join = "other", []string{c.At(3)} })
 		require.NoError(t, c.Begin(t.Context(), 6))
 		time.Sleep(time.Minute)
-		require.Zero(t, hidden.Of(c.Node(6)).Client.Genesis(), "its own cluster is down")
+		require.Zero(t, primitive.Keeper(c.Node(6)).Genesis(), "its own cluster is down")
 		c.Restart(3, 4, 5)
 		time.Sleep(20 * time.Second)
-		require.Equal(t, hidden.Of(c.Node(3)).Client.Genesis(), hidden.Of(c.Node(6)).Client.Genesis())
+		require.Equal(t, primitive.Keeper(c.Node(3)).Genesis(), primitive.Keeper(c.Node(6)).Genesis())
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/ask"
+	"github.com/clatter-go/clatter/internal/lease"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
-	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -60,7 +60,7 @@ func (m *mirror) announce(ctx context.Context, edits []edit) error {
 
 // copyHistory reads the local history of a copy.
 type copyHistory struct {
-	local *kv.KV
+	local *lease.Keeper
 	to    string
 	old   command.Staleness
 	until kv.Rev // unless it is 0, later changes are left out
@@ -72,7 +72,7 @@ func (h copyHistory) examine(ctx context.Context, from kv.Rev, own ownChanges) (
 	var other digest // of the present transaction, unless its revisions are the mirror's
 	for more := true; more && found != written; {
 		q := &command.Query{Kind: command.QueryHistory, Topic: command.TopicKeys, Name: h.to, Rev: command.Rev(from)}
-		res, err := primitive.Keys.Keeper(h.local).QueryStale(ctx, q, h.old)
+		res, err := h.local.QueryStale(ctx, q, h.old)
 		if err == nil && res.Code == command.Compacted {
 			return max(found, unchecked), from, nil
 		}
@@ -128,7 +128,7 @@ func (m *mirror) checkCopy(ctx context.Context, own ownChanges) error {
 	if m.damage != intact {
 		return nil
 	}
-	return m.noteDamage(copyHistory{local: m.local, to: m.to}.examine(ctx, m.checked, own))
+	return m.noteDamage(copyHistory{local: m.keeper, to: m.to}.examine(ctx, m.checked, own))
 }
 
 func (m *mirror) noteDamage(found damage, upTo kv.Rev, err error) error {
@@ -140,7 +140,7 @@ func (m *mirror) noteDamage(found damage, upTo kv.Rev, err error) error {
 
 // restartChecks forgets all damage. The caller must then read the whole copy.
 func (m *mirror) restartChecks(ctx context.Context) error {
-	rev, err := ask.Revision(m.to).From(ctx, primitive.Keys.Keeper(m.local))
+	rev, err := ask.Revision(m.to).From(ctx, m.keeper)
 	if err != nil {
 		return fmt.Errorf("check the copy: %w", err)
 	}
@@ -183,7 +183,7 @@ func (m *mirror) repairDamage(ctx context.Context) error {
 // A node that may read only the cursor relies on the mirror to notice that.
 func (h copyHistory) checkedCursor(ctx context.Context) (cursor, error) {
 	q := ask.KeyAndRevision(MirrorPrefix + h.to).Named("read keys")
-	key, err := q.Answer(primitive.Keys.Keeper(h.local).QueryStale(ctx, &q.Raw, h.old))
+	key, err := q.Answer(h.local.QueryStale(ctx, &q.Raw, h.old))
 	if err == nil && !key.Found {
 		err = kv.ErrNotFound
 	}

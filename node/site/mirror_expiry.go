@@ -12,7 +12,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/lease"
-	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/wait"
 )
 
@@ -125,7 +124,7 @@ func (m *mirror) loadExpiries(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	copied, err := readExpiries(ctx, primitive.Keys.Keeper(m.local), m.to, 0)
+	copied, err := readExpiries(ctx, m.keeper, m.to, 0)
 	if err != nil {
 		return err
 	}

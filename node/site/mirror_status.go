@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 )
 
 // MirrorPrefix, followed by a mirror's local prefix, names its election and the key of its progress.
@@ -126,7 +127,7 @@ func (r *Remote) readCursor(ctx context.Context, to string) (cursor, error) {
 	if dir.ctx.Err() != nil {
 		return cursor{}, context.Cause(dir.ctx)
 	}
-	c, err := copyHistory{local: dir.node.KV(""), to: to}.checkedCursor(ctx)
+	c, err := copyHistory{local: primitive.Keeper(dir.node), to: to}.checkedCursor(ctx)
 	if err != nil {
 		return cursor{}, err
 	}
@@ -145,7 +146,7 @@ func (s *Sites) Mirrors(ctx context.Context, opts ...kv.ReadOption) (all []Mirro
 	local := s.dir.node.KV("")
 	for c, err := range cursors(ctx, local, "", opts...) {
 		if err == nil && c.Synced {
-			history := copyHistory{local: local, to: c.To}
+			history := copyHistory{local: primitive.Keeper(s.dir.node), to: c.To}
 			if len(opts) > 0 { // they allow an old state, and the cursor is recent enough for them
 				history.old = command.Staleness{MaxAge: consensus.AnyAge, AtLeast: command.Rev(c.stored)}
 			}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/telemetry/series"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
@@ -59,7 +58,7 @@ func (o *Outbox) warn(message string, err error, args ...any) {
 // monitor runs apart from the relay, so that a backlog also shows when no node calls Run.
 func (o *Outbox) monitor() {
 	defer o.monitoring.Done()
-	defer primitive.Keys.Keeper(o.keys).Node.Hooks.Metrics.Attach(o.metrics)()
+	defer o.keeper.Node.Hooks.Metrics.Attach(o.metrics)()
 	for counts := new(tallies); ; wait.Sleep(o.ctx, countInterval) {
 		s, err := o.status(o.ctx, counts)
 		if o.ctx.Err() != nil {

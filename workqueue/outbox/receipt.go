@@ -12,7 +12,6 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
-	"github.com/clatter-go/clatter/internal/seam/primitive"
 )
 
 // A receipt is the key that names the last batch of a table. It makes the hand-over exactly once:
@@ -88,7 +87,7 @@ func (o *Outbox) readReceipt(ctx context.Context, identity int64) (receipt, erro
 
 	// Unlike Get, a scan tells the era.
 	key := o.key(receiptDir, identity)
-	res, err := primitive.Keys.Keeper(o.keys).Query(ctx, &command.Query{Kind: command.QueryScan, Name: key, Limit: 1})
+	res, err := o.keeper.Query(ctx, &command.Query{Kind: command.QueryScan, Name: key, Limit: 1})
 	var page command.KeyList
 	if err == nil {
 		err = cmp.Or(outcome.Refused("read the receipt", res), command.Decode(res.Body, &page))

@@ -10,7 +10,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
-	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -133,7 +132,7 @@ func (d *driver[T]) overdraw() bool {
 
 func (d *driver[T]) warnFull(err error) {
 	if d.overdraft.warned.Allow("", time.Minute) {
-		primitive.Keys.Keeper(d.store.keys).Logger().Warn(
+		d.store.keeper.Logger().Warn(
 			"a saga cannot record a step at a limit, and waits for finished runs to expire; raise the limit to continue now",
 			"saga", d.store.name, "run", d.run.id, "err", display.Error(err))
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/internal/test/kit/numbertest"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 	"github.com/clatter-go/clatter/node"
@@ -105,7 +105,7 @@ func newScene(t *testing.T, f fault) *scene {
 		}
 	}
 	var silenced atomic.Uint64 // a call that is late is sent again, and must lose that answer too
-	hidden.Of(w.x).Client.(*client.Client).Intercept(func(n *client.Notice) bool {
+	primitive.Keeper(w.x).Unobserved.(*client.Client).Intercept(func(n *client.Notice) bool {
 		if n.Call != 0 && n.Call == silenced.Load() {
 			return false
 		}
@@ -147,7 +147,7 @@ func (w *scene) during(call func() error) error {
 	}
 	switch w.fault {
 	case broken, late:
-		hidden.Of(w.x).Client.(*client.Client).Break()
+		primitive.Keeper(w.x).Unobserved.(*client.Client).Break()
 	case elected:
 		w.c.Crash(w.c.Index(w.c.WaitLeader(w.t.Context())))
 		w.c.WaitLeader(w.t.Context())
@@ -504,7 +504,7 @@ func playRenewal(t *testing.T, w *scene) {
 // sessions counts the open ones among the ids around that of s.
 func (w *scene) sessions(s *session.Session) (n int) {
 	for id := max(s.ID(), 101) - 100; id < s.ID()+100; id++ {
-		r, err := hidden.Of(w.x).Client.Query(w.ctx, &command.Query{Kind: command.QuerySession, Session: command.SessionID(id)})
+		r, err := primitive.Keeper(w.x).Unobserved.Query(w.ctx, &command.Query{Kind: command.QuerySession, Session: command.SessionID(id)})
 		require.NoError(w.t, err)
 		if r.Code == command.OK {
 			n++

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/seam/hidden"
+	"github.com/clatter-go/clatter/internal/seam/primitive"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -19,7 +19,7 @@ import (
 // The first token of each name is one higher. It changes nothing in the cluster.
 func Base(t testing.TB, n *node.Node) lock.Token {
 	t.Helper()
-	res, err := hidden.Of(n).Client.Query(context.WithoutCancel(t.Context()), &command.Query{Kind: command.QueryEnds, Name: "any"})
+	res, err := primitive.Keeper(n).Unobserved.Query(context.WithoutCancel(t.Context()), &command.Query{Kind: command.QueryEnds, Name: "any"})
 	var page command.EndList
 	if err == nil {
 		err = command.Decode(res.Body, &page)
