@@ -43,7 +43,7 @@ func (in *Inspector) schedulesOf(ctx context.Context, queue string) ([]Schedule,
 	if err != nil {
 		return nil, err
 	}
-	d := QueueDetail{Queue: queueOf(queue, &s)}
+	d := QueueDetail{Queue: QueueOf(queue, &s)}
 	if d.Crons, err = in.listSchedules(ctx, queue, &s, true); err != nil {
 		return nil, fmt.Errorf("queue %s: %w", display.Quote(queue), err)
 	}
