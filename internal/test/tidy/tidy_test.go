@@ -68,12 +68,15 @@ func TestLibrariesStayInTheirRooms(t *testing.T) {
 // cores decide: same input, same output. What they may not touch.
 var cores = []string{"node/internal/sizing", "workqueue/internal/placement", "internal/codec", "internal/command", "internal/machine", "internal/command/permit", "internal/forming", "consensus/internal/core/founding", "consensus/internal/core/voters", "consensus/internal/core/replica"}
 
+// clients lie in the folder of a core, but call the cluster. No core may import them.
+var clients = []string{"internal/command/ask", "internal/command/horizon"}
+
 var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "io/fs", "syscall"}
 
 func TestCoresHaveNoEffects(t *testing.T) {
 	files, _ := tree(t)
 	var pure []*source
-	reached := reachedFrom(files, func(dir string) bool { return under(dir, cores...) })
+	reached := reachedFrom(files, func(dir string) bool { return under(dir, cores...) && !under(dir, clients...) })
 	for _, f := range files {
 		// The log is the replica's disk, behind an interface.
 		if !f.test && reached[f.room] && !under(f.room, "consensus/internal/core/wal", "internal/vfs") {
