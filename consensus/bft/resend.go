@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 )
 
 const (
@@ -65,8 +66,9 @@ func (c *cluster) repeatFlights(now time.Time) {
 		}
 		// If the batch was executed and its letter lost, only a later letter can show that.
 		if t.probe == nil || t.probe.over {
+			q := ask.Version().Raw
 			t.probe = &call{
-				Call:   wire.Call{Kind: wire.CallQuery, Body: command.Encode(&command.Query{Kind: command.QueryVersion})},
+				Call:   wire.Call{Kind: wire.CallQuery, Body: command.Encode(&q)},
 				urgent: true,
 				done:   make(chan struct{}),
 			}

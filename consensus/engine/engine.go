@@ -18,7 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/core/wal"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/seam/localstate"
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -376,7 +376,7 @@ func (e *Engine) current(ctx context.Context) error {
 		return err
 	}
 	// Any read does: only a leader with a majority answers it.
-	_, err := e.client.Query(ctx, &command.Query{Kind: command.QueryKey})
+	_, err := ask.Ping().From(ctx, e.client)
 	return err
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/telemetry/throttle"
@@ -100,7 +100,7 @@ func (e *Engine) awaitOldest(ctx context.Context) error {
 	if e.versions.Cluster() >= e.versions.Oldest() {
 		return nil
 	}
-	_, err := e.client.Query(ctx, &command.Query{Kind: command.QueryKey}) // any read waits for it
+	_, err := ask.Ping().From(ctx, e.client) // any read waits for it
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wait"
 )
@@ -112,11 +113,10 @@ func (e *Engine) knownSeats() []command.Seat {
 
 // readVersion returns the cluster version linearizably.
 func (e *Engine) readVersion(ctx context.Context) (int, error) {
-	res, err := e.client.Query(ctx, &command.Query{Kind: command.QueryVersion})
+	v, err := ask.Version().From(ctx, e.client)
 	if err != nil {
 		return 0, err
 	}
-	v := int(res.N)
 	e.learnVersion(v)
 	return v, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/clatter-go/clatter/consensus/internal/record"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 )
@@ -20,5 +19,5 @@ func (k *KV) DeleteSequence(ctx context.Context, dir string) error {
 	if w.bad != nil {
 		return fmt.Errorf("%s: %w", what, w.bad)
 	}
-	return record.Delete(ctx, k.keeper, what, command.Delete{Kind: command.RecordDirectory, Name: w.op.Key}, nil)
+	return k.keeper.Call(ctx, what, command.OpDelete, &command.Delete{Kind: command.RecordDirectory, Name: w.op.Key}, nil)
 }

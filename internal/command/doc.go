@@ -43,8 +43,22 @@
 //  5. Add a verb and a script in internal/machine/testdata. Add the command to the simulator's clients
 //     if it involves sessions or time.
 //  6. Describe it in internal/command/permit, with a decision on each field; a test fails until you do.
-//  7. To send it, call ask.Do, and give a query a constructor in that package. The client and the
-//     voter need no change.
+//  7. If a result has a Body, give the message a method that decodes it, in answers.go.
+//  8. Send it with ask.Do, ask.DoNamed or lease.Keeper.Call, and put all that follows the answer into their
+//     function finish, which Retry runs too. If the command is newer than version.Oldest, or if Byzantine
+//     mode can reach the call, first call RequireVersion with [Op.Since]. The client and the voter need
+//     no change.
+//
+// # Adding a read
+//
+//  1. Define a [QueryKind] with an unused number in query.go. If the answer needs a new message, define it
+//     in the file of its subject, and list it in internal/machine/fuzz_message_test.go.
+//  2. Answer it in Machine.Query, or in the Query method of the table that has the state. A build that does
+//     not know a kind answers Unknown, so callers check the version as for a command.
+//  3. Describe it in internal/command/permit; a test fails until you do.
+//  4. Give it a constructor in package ask, which alone knows what the fields of [Query] mean for it.
+//     Callers write ask.Task(queue, id).From(ctx, cluster). Only scans, watches and kv.Get build a Query
+//     themselves, and a test in internal/test/tidy lists those places.
 package command
 
 // second is one second in ns, the unit of all times in messages.

@@ -2,7 +2,6 @@ package outbox
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/command/ask"
 	"github.com/clatter-go/clatter/internal/seam/callctx"
 )
 
@@ -87,20 +86,16 @@ func (o *Outbox) readReceipt(ctx context.Context, identity int64) (receipt, erro
 
 	// Unlike Get, a scan tells the era.
 	key := o.key(receiptDir, identity)
-	res, err := o.keeper.Query(ctx, &command.Query{Kind: command.QueryScan, Name: key, Limit: 1})
-	var page command.KeyList
-	if err == nil {
-		err = cmp.Or(outcome.Refused("read the receipt", res), command.Decode(res.Body, &page))
-	}
+	read, err := ask.FirstKey(key).Named("read the receipt").From(ctx, o.keeper)
 	r := receipt{identity: identity}
-	if err != nil || len(page.Entries) == 0 || page.Entries[0].Key != key {
+	if err != nil || read.First.Key != key {
 		return r, err
 	}
 
-	if command.Decode(page.Entries[0].Value, &r) != nil {
+	if command.Decode(read.First.Value, &r) != nil {
 		return r, fmt.Errorf("key %q is damaged, or a newer release has written it", key)
 	}
-	r.rev, r.restored = kv.Rev(page.Entries[0].Rev), command.EraOfScan(res).Follows(command.Rev(r.replaces))
+	r.rev, r.restored = kv.Rev(read.First.Rev), read.Era.Follows(command.Rev(r.replaces))
 	return r, nil
 }
 

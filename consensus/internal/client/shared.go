@@ -147,12 +147,15 @@ func (s *shared) decide(res *command.Result) bool {
 		answer.Results = slices.Repeat([]command.Result{*res}, len(s.parts))
 	case res.Code != command.OK:
 		return false
-	case command.Decode(res.Body, &answer) != nil || len(answer.Results) != len(s.parts):
-		*res = command.Result{Code: command.Stale} // it was applied, but how is unknown
-		for _, k := range s.parts {
-			k.unsure = true
+	default:
+		var err error
+		if answer, err = new(command.Batch).Answer(res); err != nil || len(answer.Results) != len(s.parts) {
+			*res = command.Result{Code: command.Stale} // it was applied, but how is unknown
+			for _, k := range s.parts {
+				k.unsure = true
+			}
+			return false
 		}
-		return false
 	}
 
 	for i, r := range answer.Results {

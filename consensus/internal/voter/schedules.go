@@ -139,8 +139,11 @@ func (t *cronTicker) commit(ctx context.Context, batch *command.TickCrons) bool 
 	case <-t.office.over:
 	case <-ctx.Done():
 	}
-	var answer command.TickRefusals
-	if result == nil || result.Code != command.OK || command.Decode(result.Body, &answer) != nil {
+	if result == nil || result.Code != command.OK {
+		return false
+	}
+	answer, err := batch.Answer(result)
+	if err != nil {
 		return false
 	}
 	for _, r := range answer.Refusals {

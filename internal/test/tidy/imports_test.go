@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 // The two wings of docs/design/architecture.md: what programs call, and what runs the cluster.
 const (
 	userWing = "consensus/barrier consensus/bft consensus/counter consensus/election consensus/kv consensus/limit consensus/lock consensus/once " +
-		"consensus/session consensus/synclock consensus/twophase consensus/internal/hold consensus/internal/record internal/lease/... " +
+		"consensus/session consensus/synclock consensus/twophase consensus/internal/hold internal/lease/... " +
 		"workqueue workqueue/cron workqueue/internal/... workqueue/outbox workqueue/progress workqueue/saga"
 	clusterWing = "consensus/engine consensus/internal/bootstrap consensus/internal/client consensus/internal/config " +
 		"consensus/internal/core/... consensus/internal/protocol consensus/internal/voter transport/..."

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/command/ask"
 )
 
@@ -72,12 +71,12 @@ func (w *cronWatch) swap(d *Queue, stamp uint64) (old uint64) {
 func (e *Engine) compareCrons(queues []*Queue) error {
 	ctx, cancel := e.RequestContext(e.Ctx, answerTime)
 	defer cancel()
-	res, err := e.Ledger.Query(ctx, &command.Query{Kind: command.QuerySchedule, Name: queues[0].Name})
-	if err != nil || res.Code != command.OK {
+	stamp, err := e.read(ctx, ask.ScheduleStamp(queues[0].Name))
+	if err != nil {
 		return err
 	}
 	for _, d := range queues {
-		if e.cronWatch.swap(d, res.N) >= res.N {
+		if e.cronWatch.swap(d, stamp) >= stamp {
 			continue
 		}
 		stats, err := e.read(ctx, ask.QueueStats(d.Name))

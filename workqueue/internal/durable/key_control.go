@@ -85,7 +85,7 @@ func (k *keyDeletion) part(ctx context.Context) (answer command.KeyDeletion, err
 	if res.N == command.NoSuchQueue && !k.begun {
 		k.queue.warnNoQueue("delete key")
 	}
-	return answer, command.Decode(res.Body, &answer)
+	return k.next.Answer(&res)
 }
 
 // KeyStats describes one fair key.

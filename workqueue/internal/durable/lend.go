@@ -169,7 +169,7 @@ func (h *hand) relicense() {
 	answered := make(chan struct{})
 	send := func() {
 		defer close(answered)
-		err := h.do(command.OpLend, &command.Lend{For: uint64(d.loanLease())}, nil)
+		err := h.do(command.OpLend, &command.Lend{For: uint64(d.loanLease())})
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.licensing = nil; err == nil {

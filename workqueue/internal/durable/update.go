@@ -6,7 +6,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -18,14 +17,10 @@ func (d *Queue) Update(ctx context.Context, id queuetype.TaskID, c *command.Upda
 		return queuetype.ErrNotFound
 	}
 	c.Queue, c.ID = d.Name, n
-	return d.call(ctx, command.OpUpdateTask, c, func(res command.Result) error {
-		var t command.TaskResult
-		switch {
-		case res.Code != command.Conflict || command.Decode(res.Body, &t) != nil:
-			return refused(res)
-		case t.State == command.StateRunning.Name():
+	return d.callOnTask(ctx, command.OpUpdateTask, c, func(t command.TaskResult) error {
+		if t.State == command.StateRunning.Name() {
 			return fmt.Errorf("%w on node %s", queuetype.ErrStarted, display.Name(t.Node))
 		}
-		return check.Finished(t.State)
+		return alreadyFinished(t)
 	})
 }
