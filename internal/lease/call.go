@@ -9,7 +9,9 @@ import (
 )
 
 // Call is [ask.DoNamed] under the default session.
-func (k *Keeper) Call(ctx context.Context, what string, op command.Op, body command.Message, finish func(command.Result) error) error {
+func (k *Keeper) Call(
+	ctx context.Context, what string, op command.Op, body command.Message, finish func(command.Result) error,
+) error {
 	s, err := k.Default(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)

@@ -18,7 +18,8 @@ func Lock(space command.Space, name string, owners uint64) Query[command.LockInf
 
 // Locks lists a page of the names with a prefix that are in use.
 func Locks(space command.Space, prefix, after string, limit uint64) Query[command.LockList] {
-	return answeredBy[command.LockList](command.Query{Kind: command.QueryLocks, Space: space, Name: prefix, After: after, Limit: limit})
+	q := command.Query{Kind: command.QueryLocks, Space: space, Name: prefix, After: after, Limit: limit}
+	return answeredBy[command.LockList](q)
 }
 
 // Session reads whether a session is open. It renews nothing.
@@ -33,17 +34,20 @@ func Sessions(after command.SessionID, limit uint64) Query[command.SessionList] 
 
 // Counters lists a page of the counters with a prefix.
 func Counters(prefix, after string, limit uint64) Query[command.CounterList] {
-	return answeredBy[command.CounterList](command.Query{Kind: command.QueryCounters, Name: prefix, After: after, Limit: limit})
+	q := command.Query{Kind: command.QueryCounters, Name: prefix, After: after, Limit: limit}
+	return answeredBy[command.CounterList](q)
 }
 
 // Limiters lists a page of the limiters with a prefix.
 func Limiters(prefix, after string, limit uint64) Query[command.LimiterList] {
-	return answeredBy[command.LimiterList](command.Query{Kind: command.QueryLimiters, Name: prefix, After: after, Limit: limit})
+	q := command.Query{Kind: command.QueryLimiters, Name: prefix, After: after, Limit: limit}
+	return answeredBy[command.LimiterList](q)
 }
 
 // Buckets lists a page of a limiter's keys from and including one, as they are refilled at now.
 func Buckets(limiter, from string, limit uint64, now time.Time) Query[command.BucketList] {
-	return answeredBy[command.BucketList](command.Query{Kind: command.QueryBuckets, Name: limiter, After: from, Limit: limit, N: uint64(now.UnixNano())})
+	q := command.Query{Kind: command.QueryBuckets, Name: limiter, After: from, Limit: limit, N: uint64(now.UnixNano())}
+	return answeredBy[command.BucketList](q)
 }
 
 // Key reads one key.

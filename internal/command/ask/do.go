@@ -22,7 +22,9 @@ func Do(ctx context.Context, s Sender, op command.Op, body command.Message, fini
 
 // DoNamed is [Do] with what in front of the error of s. finish names the call in its own errors. If it is nil, any
 // answer but OK is an error of [outcome.Refused].
-func DoNamed(ctx context.Context, s Sender, what string, op command.Op, body command.Message, finish func(command.Result) error) error {
+func DoNamed(
+	ctx context.Context, s Sender, what string, op command.Op, body command.Message, finish func(command.Result) error,
+) error {
 	if finish == nil {
 		finish = func(res command.Result) error { return outcome.Refused(what, res) }
 	}

@@ -16,7 +16,8 @@ func QueueCounts(queue string) Query[command.QueueStats] {
 
 // Queues lists a page of the queues with a prefix. A limit of 0 is the largest page.
 func Queues(prefix, after string, limit uint64) Query[command.QueueList] {
-	return answeredBy[command.QueueList](command.Query{Kind: command.QueryQueues, Name: prefix, After: after, Limit: limit})
+	q := command.Query{Kind: command.QueryQueues, Name: prefix, After: after, Limit: limit}
+	return answeredBy[command.QueueList](q)
 }
 
 // AllQueues is [Queues] for a caller that may read the [Summary].
@@ -55,7 +56,8 @@ func Tasks(s TaskSearch) Query[command.TaskList] {
 // Ends lists the tasks that ended after a revision, and not after upTo unless that is 0.
 func Ends(queue string, after, upTo command.Rev, states uint64, hints []command.TaskID) Query[command.EndList] {
 	filter := command.TaskFilter{States: states, IDs: hints}
-	return answeredBy[command.EndList](command.Query{Kind: command.QueryEnds, Name: queue, Rev: after, N: uint64(upTo), Filter: filter})
+	q := command.Query{Kind: command.QueryEnds, Name: queue, Rev: after, N: uint64(upTo), Filter: filter}
+	return answeredBy[command.EndList](q)
 }
 
 // Claims lists what a session has claimed of a queue, without payloads and checkpoints.
@@ -100,5 +102,6 @@ func StoredSchedules(queue, after string) Query[command.CronList] {
 
 // StoredScheduleFrom lists the first stored schedule that has this name or a later one.
 func StoredScheduleFrom(queue, name string) Query[command.CronList] {
-	return answeredBy[command.CronList](command.Query{Kind: command.QueryStoredCrons, Name: queue, After: name, N: 1, Limit: 1})
+	q := command.Query{Kind: command.QueryStoredCrons, Name: queue, After: name, N: 1, Limit: 1}
+	return answeredBy[command.CronList](q)
 }

@@ -30,7 +30,8 @@ func (h *Horizon) Ends(ctx context.Context, r ask.Reader, queue string, next com
 // read returns the ID after that of the newest task.
 func read(ctx context.Context, r ask.Reader, queue string) Horizon {
 	const everyState = 1<<command.NumStates - 1<<command.StateReady
-	newest, err := ask.Tasks(ask.TaskSearch{Queue: queue, Filter: command.TaskFilter{States: everyState}, Limit: 1, Newest: true}).From(ctx, r)
+	search := ask.TaskSearch{Queue: queue, Filter: command.TaskFilter{States: everyState}, Limit: 1, Newest: true}
+	newest, err := ask.Tasks(search).From(ctx, r)
 	switch {
 	case err != nil:
 		return none
