@@ -21,7 +21,6 @@ type fairness struct {
 
 // tenant is a fair key that has ready or running tasks.
 type tenant struct {
-	key      string
 	turn     uint64     // of all its backlogs, at version 2; unique in the queue
 	running  uint64     // its tasks that a worker has
 	closed   bool       // it may start no task
@@ -82,7 +81,8 @@ func (s *Scheduler) SetClosed(key string, closed bool) {
 	if s.fair == nil {
 		return
 	}
-	if n := s.fair.tenants[key]; n != nil {
+	if n := s.fair.tenants[key]; n != nil && n.closed != closed {
+		s.savedTenants.BeforeWrite(key)
 		s.reorder(n, n.turn, closed)
 	}
 }
@@ -115,7 +115,7 @@ func (s *Scheduler) updateTenant(t Task, from, to command.TaskState) {
 
 	if n.running == 0 && len(n.backlogs) == 0 {
 		s.countBytes(-TenantMemory)
-		delete(s.fair.tenants, n.key)
+		delete(s.fair.tenants, t.Key)
 		if len(s.fair.tenants) == 0 {
 			s.fair = nil
 		}
@@ -131,7 +131,7 @@ func (s *Scheduler) openTenant(key string) *tenant {
 
 	n := s.fair.tenants[key]
 	if n == nil {
-		n = &tenant{key: key, turn: s.fair.newTurn()}
+		n = &tenant{turn: s.fair.newTurn()}
 		s.fair.tenants[key] = n
 		s.countBytes(TenantMemory)
 	}
@@ -139,13 +139,12 @@ func (s *Scheduler) openTenant(key string) *tenant {
 }
 
 // reorder gives a tenant a turn, and opens or closes it. Two of its backlogs may share a heap, so all leave their
-// heaps before their order changes.
+// heaps before their order changes. The caller has called the tenant's write barrier.
 func (s *Scheduler) reorder(n *tenant, turn uint64, closed bool) {
 	if turn == n.turn && closed == n.closed {
 		return
 	}
 
-	s.savedTenants.BeforeWrite(n.key)
 	for _, b := range n.backlogs {
 		b.heap().Remove(b.index)
 	}

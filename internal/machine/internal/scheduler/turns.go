@@ -66,7 +66,8 @@ func (b *backlog) setTurn(turn uint64) {
 	b.heap().Fix(b.index)
 }
 
-// UseTurn puts the key of a task last in each round in which its start uses a turn. The task has just moved to w.
+// UseTurn puts the key of a task last in each round in which its start uses a turn. The task has just moved to w,
+// so Move has called the write barrier of its tenant.
 func (s *Scheduler) UseTurn(t Task, w *Worker, clusterVersion uint8) {
 	if s.fair == nil {
 		return
@@ -89,7 +90,7 @@ func (s *Scheduler) UseTurn(t Task, w *Worker, clusterVersion uint8) {
 	case !s.perRound:
 		s.reorder(n, turn, n.closed)
 
-	default: // Move has called the tenant's write barrier
+	default:
 		for _, b := range n.backlogs {
 			sameRound := s.roundOf(b.line, b.priority) == own
 			if sameRound || (shared && b.priority == t.Priority && b.line.constraints.Admits(w)) {
