@@ -10,22 +10,24 @@ import (
 // Check verifies the counts, the caches and the order of the turns, given all tasks of the queue with their states.
 func (s *Scheduler) Check(tasks iter.Seq2[Task, command.TaskState]) error {
 	var ready [command.NumPriorities]uint32
+	var ranked [NumRanks]uint32
 	members, readyIn, running := map[*Line]int{}, map[*Line]uint64{}, map[string]uint64{}
 	for t, state := range tasks {
 		members[t.Line]++
 		if state == command.StateReady {
 			ready[t.Priority]++
-			readyIn[s.lineOf(t)]++
+			ranked[t.Rank.class()]++
+			readyIn[s.lineOf(&t)]++
 		}
 		if state.Busy() {
 			running[t.Key]++
 		}
-		if t.Key != "" && isActive(state) && !s.knows(t) {
+		if t.Key != "" && isActive(state) && !s.knows(&t) {
 			return fmt.Errorf("key %q has no turn, or is not known to be closed=%v", t.Key, t.KeyClosed)
 		}
 	}
-	if ready != s.ready {
-		return fmt.Errorf("the ready tasks by priority are %d, counted as %d", ready, s.ready)
+	if ready != s.ready || ranked != s.ranked {
+		return fmt.Errorf("the ready tasks are %d by priority and %d by class, counted as %d and %d", ready, ranked, s.ready, s.ranked)
 	}
 
 	for l := range s.lines() {
@@ -39,7 +41,7 @@ func (s *Scheduler) Check(tasks iter.Seq2[Task, command.TaskState]) error {
 	return s.checkTenants(running)
 }
 
-func (s *Scheduler) knows(t Task) bool {
+func (s *Scheduler) knows(t *Task) bool {
 	return s.fair != nil && s.fair.tenants[t.Key] != nil && s.fair.tenants[t.Key].closed == t.KeyClosed
 }
 

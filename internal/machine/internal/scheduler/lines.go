@@ -132,7 +132,7 @@ func (s *Scheduler) findLine(c Constraints) (int, bool) {
 	return slices.BinarySearchFunc(s.constrained, c, func(l *Line, c Constraints) int { return l.constraints.Compare(c) })
 }
 
-func (s *Scheduler) lineOf(t Task) *Line { return cmp.Or(t.Line, &s.open) }
+func (s *Scheduler) lineOf(t *Task) *Line { return cmp.Or(t.Line, &s.open) }
 
 // lines yields all lines, the open one first.
 func (s *Scheduler) lines() iter.Seq[*Line] {

@@ -16,7 +16,7 @@ type Pass struct{ suspectsRefused bool }
 //
 // It changes no turn. To start the task, call Age, Move and UseTurn, and then Wait or Withdraw for the worker.
 func (s *Scheduler) Next(pass *Pass) (taskstore.Ref, command.SessionID) {
-	if s.workers.first() == nil || s.ready == [command.NumPriorities]uint32{} {
+	if s.workers.first() == nil || s.ranked == [NumRanks]uint32{} {
 		return 0, 0
 	}
 
@@ -40,7 +40,7 @@ func (s *Scheduler) Next(pass *Pass) (taskstore.Ref, command.SessionID) {
 // nextAt is Next for one priority, among the lines in which that was skipped at least minSkips times.
 func (s *Scheduler) nextAt(priority int, minSkips uint8, pass *Pass) (taskstore.Ref, *Worker) {
 	for _, class := range classes {
-		if class == Suspect && pass.suspectsRefused {
+		if s.ranked[class] == 0 || (class == Suspect && pass.suspectsRefused) {
 			continue
 		}
 

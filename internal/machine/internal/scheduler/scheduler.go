@@ -53,6 +53,7 @@ type Scheduler struct {
 	workers     waitList
 
 	ready    [command.NumPriorities]uint32 // tasks of all lines
+	ranked   [NumRanks]uint32              // the same tasks by Rank.class
 	perRound bool                          // turns are kept for each round, and skips for each line; from version 3 on
 
 	savedTasks   *table.Barrier // of the queue's tasks, by ID
@@ -73,11 +74,12 @@ func (s *Scheduler) countBytes(n int64) {
 	s.shared.bytes += n
 }
 
-// Move follows a task from one state to another. A task that becomes ready goes behind the others of its rank.
+// Move follows a task from one state to another. A task that becomes ready goes behind the others of its rank. Of a
+// task without a fair key, only the moves from and to the ready state matter.
 //
 // A ready task is in a list of the scheduler, by the chain [taskstore.InPlace]. So the caller takes the task out of
 // its own list before the call, and puts it into one only afterwards.
-func (s *Scheduler) Move(t Task, from, to command.TaskState) {
+func (s *Scheduler) Move(t *Task, from, to command.TaskState) {
 	hasTenant := t.Key != "" && (isActive(from) || isActive(to))
 	if hasTenant {
 		s.savedTenants.BeforeWrite(t.Key)
@@ -86,6 +88,7 @@ func (s *Scheduler) Move(t Task, from, to command.TaskState) {
 	if from == command.StateReady {
 		s.unlink(s.listOf(t), t.Node)
 		s.ready[t.Priority]--
+		s.ranked[t.Rank.class()]--
 		s.lineOf(t).ready--
 	}
 
@@ -98,6 +101,7 @@ func (s *Scheduler) Move(t Task, from, to command.TaskState) {
 		s.shared.Tasks.BeforeWrite(s.savedTasks, l.Last)
 		s.shared.Tasks.Push(l, taskstore.InPlace, t.Node)
 		s.ready[t.Priority]++
+		s.ranked[t.Rank.class()]++
 		s.lineOf(t).ready++
 	}
 }
@@ -106,7 +110,7 @@ func (s *Scheduler) Move(t Task, from, to command.TaskState) {
 func isActive(state command.TaskState) bool { return state == command.StateReady || state.Busy() }
 
 // MoveToFront puts a task that has just become ready before the others of its key, priority and rank.
-func (s *Scheduler) MoveToFront(t Task) {
+func (s *Scheduler) MoveToFront(t *Task) {
 	l := s.listOf(t)
 	s.unlink(l, t.Node)
 	s.shared.Tasks.InsertAfter(l, taskstore.InPlace, t.Node, 0)
@@ -119,7 +123,7 @@ func (s *Scheduler) unlink(l *taskstore.List, n *taskstore.Node) {
 }
 
 // listOf returns the list in which a task is ready.
-func (s *Scheduler) listOf(t Task) *taskstore.List {
+func (s *Scheduler) listOf(t *Task) *taskstore.List {
 	if t.Key == "" {
 		return &s.lineOf(t).unkeyed[t.Priority][t.Rank]
 	}

@@ -136,7 +136,7 @@ func (s *script) submit(a args) {
 	s.shared.Tasks.Add(command.TaskID(len(s.tasks)), x.Node, 0)
 	s.move(x, command.StateReady)
 	if slices.Contains(a, "front") {
-		s.MoveToFront(x.Task)
+		s.MoveToFront(&x.Task)
 	}
 }
 
@@ -163,7 +163,7 @@ func (s *script) start(most int) string {
 		x, w := s.tasks[s.shared.Tasks.ID(ref)-1], s.workers[session-1]
 		s.Age(x.Priority, w, s.version)
 		s.move(x, command.StateRunning)
-		s.UseTurn(x.Task, w, s.version)
+		s.UseTurn(&x.Task, w, s.version)
 		s.Wait(w, true)
 
 		start := x.name + "@" + s.names[session-1]
@@ -196,7 +196,7 @@ func (s *script) end(name string) {
 
 func (s *script) move(x *scriptTask, to command.TaskState) {
 	x.KeyClosed = s.closed[x.Key]
-	s.Move(x.Task, x.state, to)
+	s.Move(&x.Task, x.state, to)
 	x.state = to
 }
 

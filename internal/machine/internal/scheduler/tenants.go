@@ -67,7 +67,7 @@ func (b *backlog) Less(o *backlog) bool {
 func (b *backlog) SetIndex(i int) { b.index = i }
 
 // find returns the index of the backlog of a task in line l, or where that would be inserted.
-func (n *tenant) find(l *Line, t Task) (int, bool) {
+func (n *tenant) find(l *Line, t *Task) (int, bool) {
 	return slices.BinarySearchFunc(n.backlogs, l, func(b *backlog, l *Line) int {
 		if b.line != l {
 			return b.line.constraints.Compare(l.constraints)
@@ -89,7 +89,7 @@ func (s *Scheduler) SetClosed(key string, closed bool) {
 
 // updateTenant is the part of Move that lies between leaving one list and entering the next. It adds and drops the
 // task's tenant and backlog.
-func (s *Scheduler) updateTenant(t Task, from, to command.TaskState) {
+func (s *Scheduler) updateTenant(t *Task, from, to command.TaskState) {
 	n, l := s.openTenant(t.Key), s.lineOf(t)
 	switch i, found := n.find(l, t); {
 	case to == command.StateReady && !found:

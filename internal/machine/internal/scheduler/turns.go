@@ -68,7 +68,7 @@ func (b *backlog) setTurn(turn uint64) {
 
 // UseTurn puts the key of a task last in each round in which its start uses a turn. The task has just moved to w,
 // so Move has called the write barrier of its tenant.
-func (s *Scheduler) UseTurn(t Task, w *Worker, clusterVersion uint8) {
+func (s *Scheduler) UseTurn(t *Task, w *Worker, clusterVersion uint8) {
 	if s.fair == nil {
 		return
 	}

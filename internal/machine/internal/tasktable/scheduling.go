@@ -11,12 +11,18 @@ import (
 // maxLines is how many different constraints the tasks of a queue may have, because each start examines all.
 const maxLines = 1000
 
-func (x *task) forScheduler() scheduler.Task {
-	t := scheduler.Task{Node: &x.Node, Line: x.line(), Priority: x.priority, Rank: x.rank}
+// forScheduler is small enough to be inlined, so that its result stays on the stack.
+func (x *task) forScheduler() *scheduler.Task {
+	t := new(scheduler.Task)
+	x.describe(t)
+	return t
+}
+
+func (x *task) describe(t *scheduler.Task) {
+	t.Node, t.Line, t.Priority, t.Rank = &x.Node, x.line(), x.priority, x.rank
 	if c := x.account(); c != nil {
 		t.Key, t.KeyClosed = c.Key, x.queue.closes(c)
 	}
-	return t
 }
 
 // line returns nil for a task that any worker may run.
