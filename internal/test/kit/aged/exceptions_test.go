@@ -31,7 +31,7 @@ var exceptions = []exception{
 	{[]string{"m.Filter.Fields("}, []string{"&none"}, "a filter with a text has its states after the text, and none here"},
 	{[]string{"fields.go"}, []string{"&t.blames"}, "only versions 1 to 4 add to it"},
 	{[]string{"q.keys().Write("}, []string{"k.Uint64(new(uint64))", "k.Count(0)"}, "a queue without fair keys writes constant zeros"},
-	{[]string{"fair.go"}, []string{"&q.fair.unkeyed"}, "only version 2 sets it"},
+	{[]string{"q.scheduler.TurnFields("}, []string{"&s.fair.unkeyedTurn"}, "only version 2 sets it"},
 	{[]string{"numbers.go"}, []string{"&m.beyond."}, "only a backup on its way into a cluster has it"},
 	{[]string{"history_erasure.go"}, []string{"&e.underWay"}, "the round would go on after the state is read, and change its history"},
 	{[]string{"bucket.go"}, []string{"k.Uint64(&b.at)"}, "only versions 1 and 2 write it in this way"},
