@@ -118,7 +118,7 @@ func (r lookupRound) start(q question, query func(context.Context) (records, err
 	if before != nil && !before.ended {
 		return before, false
 	}
-	k = &lookup{lookupResult: lookupResult{began: time.Now()}, done: make(chan struct{})}
+	k = &lookup{began: time.Now(), done: make(chan struct{})}
 	if before != nil {
 		k.late = new(before.lookupResult) // a copy, so that lookups form no chain
 	}

@@ -68,7 +68,7 @@ func (c *cluster) repeatFlights(now time.Time) {
 		if t.probe == nil || t.probe.over {
 			q := ask.Version().Raw
 			t.probe = &call{
-				Call:   wire.Call{Kind: wire.CallQuery, Body: command.Encode(&q)},
+				Kind: wire.CallQuery, Body: command.Encode(&q),
 				urgent: true,
 				done:   make(chan struct{}),
 			}

@@ -108,7 +108,7 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 func (e *Engine) askShortfall(ctx context.Context, fresh, wasStandby bool) voters.Shortfall {
 	id := e.founder.Identity().RaftID
 	req := voter.ShortfallRequest(e.hash(), voters.Arrival{
-		Node:    voters.Node{ID: id, Durable: e.cfg.Dir != "", NonVoter: e.cfg.NonVoter},
+		ID: id, Durable: e.cfg.Dir != "", NonVoter: e.cfg.NonVoter,
 		Expects: e.cfg.Expect > 0, Fresh: fresh, WasStandby: wasStandby, Voters: e.cfg.Voters, Standbys: e.cfg.Standbys,
 	})
 	b, err := e.askLeaderAboutSeat(ctx, voter.MethodShortfall, req, e.server.AnswerShortfall)
@@ -131,7 +131,7 @@ func (e *Engine) askShortfall(ctx context.Context, fresh, wasStandby bool) voter
 	for _, s := range e.voterSeats() {
 		view.Seats = append(view.Seats, voters.Seat{ID: s.ID, Name: s.Name, Durable: s.Durable, Voter: true, Active: true})
 	}
-	return view.Shortfall(voters.Arrival{Node: voters.Node{ID: id, Name: e.cfg.Name, Durable: e.cfg.Dir != "", NonVoter: e.cfg.NonVoter, Alive: true}})
+	return view.Shortfall(voters.Arrival{ID: id, Name: e.cfg.Name, Durable: e.cfg.Dir != "", NonVoter: e.cfg.NonVoter, Alive: true})
 }
 
 // refreshSeats asks the leader for the voters and standbys if this node has no replica. Otherwise

@@ -53,7 +53,7 @@ func allDueCrons(m *Machine, wall int64) []command.DueCron {
 }
 
 func storedEveryTenSeconds(name string, c command.CatchUp, task command.TaskSpec) *command.PutCron {
-	return &command.PutCron{Queue: "q", Name: name, Schedule: "every 10s", Timing: 1, CronTemplate: command.CronTemplate{Task: task, CatchUp: c}}
+	return &command.PutCron{Queue: "q", Name: name, Schedule: "every 10s", Timing: 1, Task: task, CatchUp: c}
 }
 
 func (r storedRig) store(name string, c command.CatchUp, task command.TaskSpec) {

@@ -119,7 +119,7 @@ func TestAFullStateStillDeletesUnlocksFinishesAndRenews(t *testing.T) {
 	s := command.SessionID(c.do(0, command.OpOpenSession, &command.OpenSession{Node: "new", TTL: second}).N)
 	c.do(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{s}})
 	c.do(c.other, command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "l", Target: hold, Token: 1})
-	c.do(s, command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q"}, Worker: true})
+	c.do(s, command.OpQueue, &command.Declaration{Queue: "q", Worker: true})
 	c.do(s, command.OpWant, &command.Want{Queue: "q", N: 1})
 	c.do(s, command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: firstTask, Claim: 1, How: command.EndDone, Result: tableValue}}})
 	require.Equal(t, tableValue, taskOf(t, c.m, firstTask).Value)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/test/kit/testsize"
 )
 
@@ -85,8 +84,8 @@ func TestSplicedEventsAreTheEventsOfApply(t *testing.T) {
 
 	// The hash covers the bytes of an event, however they are held.
 	plain, shared := New(), New()
-	plain.chain(&apply{m: plain, Step: table.Step{Out: &want}}, nil)
-	shared.chain(&apply{m: shared, Step: table.Step{Out: &got}}, nil)
+	plain.chain(&apply{m: plain, Out: &want}, nil)
+	shared.chain(&apply{m: shared, Out: &got}, nil)
 	require.Equal(t, plain.Hash(), shared.Hash())
 }
 

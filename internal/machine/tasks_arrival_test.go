@@ -12,7 +12,7 @@ import (
 )
 
 // lateDebounce is past its deadline on arrival, and so frees the key "k".
-var lateDebounce = command.TaskSpec{Unique: "k", Debounce: command.Debounce{Replace: true}, Deadline: command.DeadlinePassed}
+var lateDebounce = command.TaskSpec{Unique: "k", Replace: true, Deadline: command.DeadlinePassed}
 
 // submitAll submits to the queue "q", and returns the code and the state of each task.
 func (r *timedRig) submitAll(specs ...command.TaskSpec) (command.Code, []string) {
@@ -95,7 +95,7 @@ func TestATaskThatTakesAFreedKeyCountsTowardsTheLimits(t *testing.T) {
 
 // closedGroup returns a closed group whose only member has the key "k".
 func (r *timedRig) closedGroup() command.Grouping {
-	g := command.Grouping{Group: r.submit("q", command.TaskSpec{Grouping: command.Grouping{Opens: true}}), GroupQueue: "q"}
+	g := command.Grouping{Group: r.submit("q", command.TaskSpec{Opens: true}), GroupQueue: "q"}
 	r.submit("q", command.TaskSpec{Unique: "k", Grouping: g})
 	r.do(command.OpCloseGroup, &command.CloseGroup{Queue: "q", ID: g.Group})
 	return g

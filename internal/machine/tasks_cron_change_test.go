@@ -40,7 +40,7 @@ func (b *cronRig) send(who int, c command.Cron) (code command.Code, a command.Cr
 }
 
 func (b *cronRig) register(who int, schedule string) command.CronAnswer {
-	code, a := b.send(who, command.Cron{New: true, Schedule: schedule, CronRequest: command.CronRequest{CronDefinition: command.CronDefinition{Timing: mixBytes(0, []byte(schedule))}}})
+	code, a := b.send(who, command.Cron{New: true, Schedule: schedule, Timing: mixBytes(0, []byte(schedule))})
 	require.Equal(b.t, command.OK, code)
 	return a
 }

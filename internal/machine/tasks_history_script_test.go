@@ -15,11 +15,11 @@ import (
 func init() {
 	verbs["keeppayloads"] = func(_ *script, a args) (command.Op, command.Message) {
 		return command.OpQueue, &command.Declaration{
-			QueueSettings: command.QueueSettings{Queue: a.word(0)}, Set: command.SetKeepPayloads, Withdraw: a.has("off"),
+			Queue: a.word(0), Set: command.SetKeepPayloads, Withdraw: a.has("off"),
 		}
 	}
 	verbs["worker"] = func(_ *script, a args) (command.Op, command.Message) {
-		return command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: a.word(0)}, Worker: true}
+		return command.OpQueue, &command.Declaration{Queue: a.word(0), Worker: true}
 	}
 	queries["search"] = func(s *script, a args) {
 		q := &command.Query{Kind: command.QueryTasks, Name: a.word(1), After: a.option("key", ""), Filter: a.filter()}

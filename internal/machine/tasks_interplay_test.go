@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-var debounced = command.TaskSpec{Unique: "k", OrderKey: "k", Debounce: command.Debounce{Replace: true}}
+var debounced = command.TaskSpec{Unique: "k", OrderKey: "k", Replace: true}
 
 func (r *timedRig) sweepPart(c command.Sweep) (a command.SweepAnswer) {
 	r.t.Helper()

@@ -46,7 +46,7 @@ func (r *timedRig) submitKeyed(key string, n int) []command.TaskID {
 }
 
 func (r *timedRig) limitKeys(s command.PerKeySettings) {
-	r.do(command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q", PerKey: s}, Set: command.SetPerKey})
+	r.do(command.OpOverrideQueue, &command.OverrideQueue{Queue: "q", PerKey: s, Set: command.SetPerKey})
 }
 
 // end ends the attempt of a running task.

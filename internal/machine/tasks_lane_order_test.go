@@ -76,10 +76,10 @@ func TestATaskThatWouldHoldUpTheGroupItWaitsForStaysDead(t *testing.T) {
 	t.Parallel()
 	for orderKey, want := range map[string]command.SweepAnswer{"o": {Cyclic: 1}, "other": {Done: 1}} {
 		r := newTimedRig(t, version.OrderedRedrive)
-		final := r.submit("g", command.TaskSpec{Grouping: command.Grouping{Opens: true}})
+		final := r.submit("g", command.TaskSpec{Opens: true})
 		id := r.submit("q", command.TaskSpec{OrderKey: "o", After: []command.TaskID{final}, Deadline: second})
 		r.pass(time.Minute)
-		r.submit("q", command.TaskSpec{OrderKey: orderKey, Grouping: command.Grouping{Group: final, GroupQueue: "g"}})
+		r.submit("q", command.TaskSpec{OrderKey: orderKey, Group: final, GroupQueue: "g"})
 		require.Equal(t, want, r.redrive("q", id))
 	}
 }

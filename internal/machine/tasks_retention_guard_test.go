@@ -14,7 +14,7 @@ import (
 // process, and otherwise the earlier result.
 func (r *timedRig) declareRetentions(d time.Duration, rank uint64) uint64 {
 	r.process("n", 0)
-	c := &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q", Retention: uint64(d), DeadRetention: uint64(2 * d)}, Worker: true, Rank: rank}
+	c := &command.Declaration{Queue: "q", Retention: uint64(d), DeadRetention: uint64(2 * d), Worker: true, Rank: rank}
 	if d != 0 {
 		c.Set = command.SetRetention | command.SetDeadRetention
 	}
@@ -45,7 +45,7 @@ func TestOnlyANewProcessShortensARetention(t *testing.T) {
 	inForce(long, "the return of an older process")
 	r.declareRetentions(0, 0)
 	inForce(long, "a process that sets none")
-	r.do(command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q", MaxRunning: 1}, Set: command.SetMaxRunning})
+	r.do(command.OpOverrideQueue, &command.OverrideQueue{Queue: "q", MaxRunning: 1, Set: command.SetMaxRunning})
 	inForce(long, "an override")
 
 	source := r

@@ -23,7 +23,7 @@ type binding struct {
 
 // addFromValue adds the notes that the type of v does not tell: its zones and its absent fields.
 func (a *annotation) addFromValue(p parsed, v reflect.Value, t *valueType) {
-	b := binding{cursor: cursor{rest: p.body}, size: len(p.body), firstStruct: -1, findsAbsent: t.embedsPointer}
+	b := binding{rest: p.body, size: len(p.body), firstStruct: -1, findsAbsent: t.embedsPointer}
 	var times []*time.Time
 	if t.timed && !t.embedsPointer && t.layout.isStruct() && !t.layout.asArray {
 		times = typedTimes(make([]*time.Time, 0, 16), v, t.layout)
@@ -60,7 +60,7 @@ func (t *translation) setZones(v reflect.Value, of *valueType, count int, wasZer
 		}
 	}
 
-	b := binding{cursor: cursor{rest: t.body}, zones: all, sets: true}
+	b := binding{rest: t.body, zones: all, sets: true}
 	b.visit(v, of.layout, false)
 }
 

@@ -66,7 +66,7 @@ func (t *translation) convertForms(of *valueType) error {
 		return nil
 	}
 
-	c := formConverter{cursor: cursor{rest: t.body}, size: len(t.body)}
+	c := formConverter{rest: t.body, size: len(t.body)}
 	if err := c.visit(of.forms); err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (t *translation) convertForms(of *valueType) error {
 
 // changedTime returns an error if a value that the decoder has refused has a time in place of a text, or the reverse.
 func (t *translation) changedTime(of *valueType) error {
-	c := formConverter{cursor: cursor{rest: t.body}, size: len(t.body), explains: true}
+	c := formConverter{rest: t.body, size: len(t.body), explains: true}
 	return c.visit(of.forms)
 }
 

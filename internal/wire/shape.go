@@ -27,8 +27,8 @@ func describeType(w io.Writer, t reflect.Type, seen map[reflect.Type]bool) (opaq
 	seen[t] = true
 	switch t.Kind() {
 	case reflect.Struct:
-		for i := range t.NumField() {
-			if f := t.Field(i); f.IsExported() || f.Anonymous {
+		for f := range t.Fields() {
+			if f.IsExported() || f.Anonymous {
 				_, _ = fmt.Fprintf(w, "%s %t %q:", f.Name, f.Anonymous, f.Tag)
 				opaque = describeType(w, f.Type, seen) || opaque
 			}

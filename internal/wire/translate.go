@@ -56,7 +56,7 @@ type translator struct {
 }
 
 func translate(p parsed, l *layout, why purpose) translation {
-	t := translator{cursor: cursor{rest: p.body}, translation: translation{body: p.body}, purpose: why}
+	t := translator{rest: p.body, body: p.body, purpose: why}
 	if strings.HasPrefix(p.trailer, zonesNote) {
 		t.zones = p.trailer
 	}

@@ -149,8 +149,8 @@ func TestATypeThatWouldNotArriveWholeIsRefusedWithItsStep(t *testing.T) {
 		Any     any    `msgpack:",partial"`
 	}
 	require.NoError(t, Travels(reflect.TypeFor[accounted]()))
-	arrives(t, &accounted{foreign: foreign{Name: "a"}, Cache: 1, Hash: "h", Any: foreign{}},
-		&accounted{foreign: foreign{Name: "a"}, Hash: "h", Any: map[string]any{"Name": ""}})
+	arrives(t, &accounted{Name: "a", Cache: 1, Hash: "h", Any: foreign{}},
+		&accounted{Name: "a", Hash: "h", Any: map[string]any{"Name": ""}})
 }
 
 func TestTheTypesOfLibrariesArriveWholeWithoutATag(t *testing.T) {

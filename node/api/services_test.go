@@ -9,7 +9,6 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	pb "github.com/clatter-go/clatter/node/api/clatterv1"
-	"github.com/clatter-go/clatter/transport"
 )
 
 // The checks are only built, and never run.
@@ -32,7 +31,7 @@ func TestChecksAreLimitedToAllowedAddresses(t *testing.T) {
 		if strings.HasPrefix(test.target, "http") {
 			req.Target = &pb.RegisterServiceRequest_Check_Http{Http: test.target}
 		}
-		_, err := h.healthCheck(&caller{Identity: transport.Identity{Name: test.caller}}, req)
+		_, err := h.healthCheck(&caller{Name: test.caller}, req)
 		require.ErrorIs(t, err, test.want, test.target)
 	}
 }

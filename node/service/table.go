@@ -197,7 +197,7 @@ func (c *Catalog) entryOf(t *table, stored kv.Entry) *entry {
 	case err != nil:
 		return nil
 	case t.name == allServices:
-		return &entry{record: record{Instance: Instance{Node: r.Node}, Boot: r.Boot, Lingers: r.Lingers}}
+		return &entry{Node: r.Node, Boot: r.Boot, Lingers: r.Lingers}
 	case old != nil && old.Boot == r.Boot:
 		return &entry{r, string(stored.Value), old.load}
 	}

@@ -58,7 +58,7 @@ func TestAStreamThatEndsReportsNoCommandAsCancelled(t *testing.T) {
 
 func TestAnAbandonedCallKeepsItsRoomUntilTheGatewayEndsIt(t *testing.T) {
 	l := &link{ready: wait.NewSignal(), backlog: newBacklog()}
-	k := &call{frame: frame{kind: frameDo, id: 1}, op: command.OpTxn, size: flow.MinWindow, made: time.Now()}
+	k := &call{kind: frameDo, id: 1, op: command.OpTxn, size: flow.MinWindow, made: time.Now()}
 	l.enqueue(k)
 	require.Same(t, k, l.next())
 

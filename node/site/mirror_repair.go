@@ -72,7 +72,7 @@ type difference struct {
 // apply it. Edits that free capacity come first.
 func (m *mirror) compare(ctx context.Context) (*difference, error) {
 	c := m.cursor.Load()
-	d := &difference{step: step{repair: true}, local: copySizes{}}
+	d := &difference{repair: true, local: copySizes{}}
 	source, err := m.readSource(ctx, &d.step)
 	if err != nil {
 		return nil, err

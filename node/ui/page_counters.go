@@ -23,7 +23,7 @@ func searchResult[T any](rows []T, next string, err error) (any, error) {
 	if errors.Is(err, consensus.ErrDenied) {
 		return searchable[T]{Denied: err.Error() + ". Search for a prefix that this node may read."}, nil
 	}
-	return searchable[T]{list: list[T]{Rows: rows, Next: next}}, err
+	return searchable[T]{Rows: rows, Next: next}, err
 }
 
 type counterRow struct {

@@ -82,7 +82,7 @@ func (d *dashboard) service(ctx context.Context, r request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := serviceView{list: list[instanceRow]{Total: len(instances)}}
+	v := serviceView{Total: len(instances)}
 	for _, in := range instances {
 		if !in.Healthy {
 			v.Unhealthy++

@@ -168,7 +168,7 @@ func crashingCluster(t *testing.T, letters string, crashes func(step string, cra
 	counts := map[string]int{}
 	begin := func(i int) {
 		var sc script
-		for _, letter := range strings.Split(letters, "") {
+		for letter := range strings.SplitSeq(letters, "") {
 			sc.on(letter, func(ctx context.Context, _ saga.Call, _ *string) error {
 				mu.Lock()
 				fatal := crashes(letter, counts[letter])

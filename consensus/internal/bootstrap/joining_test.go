@@ -12,7 +12,7 @@ import (
 func TestANewNodeJoinsTheClusterThatItsSeedsBelongTo(t *testing.T) {
 	at := func(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv6Loopback(), port) }
 	peer := func(name string, port uint16, cluster uint64, dead bool) config.Peer {
-		return config.Peer{Name: name, Addr: at(port), Dead: dead, Announcement: config.Announcement{Cluster: cluster}}
+		return config.Peer{Name: name, Addr: at(port), Dead: dead, Cluster: cluster}
 	}
 	peers := []config.Peer{peer("a", 1, 0, false), peer("b", 2, 7, false), peer("c", 3, 8, false), peer("d", 4, 8, false), peer("e", 5, 8, true)}
 	for name, c := range map[string]struct {

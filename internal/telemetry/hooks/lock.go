@@ -2,6 +2,7 @@ package hooks
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/observe"
@@ -59,8 +60,8 @@ func (l *Lock) Waited(token uint64, err error) {
 		return
 	}
 	l.waited = time.Since(l.began)
-	for i := len(l.ends) - 1; i >= 0; i-- {
-		l.set.guard("Wait", func() { l.ends[i](token, err) })
+	for _, v := range slices.Backward(l.ends) {
+		l.set.guard("Wait", func() { v(token, err) })
 	}
 }
 

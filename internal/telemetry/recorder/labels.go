@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -63,9 +64,7 @@ func (l *labels) add(value string) map[string]label {
 	}
 	value = strings.Clone(value) // it may be part of a much longer string
 	known := map[string]label{value: {len(old), value}}
-	for text, found := range old {
-		known[text] = found
-	}
+	maps.Copy(known, old)
 	l.known.Store(&known)
 	return known
 }

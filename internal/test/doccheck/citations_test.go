@@ -38,7 +38,7 @@ func TestSourceFilesCiteCurrentPages(t *testing.T) {
 
 // sourceFiles lists the code, scripts and manifests, except for this package, which names old pages on purpose.
 func sourceFiles(t *testing.T) (names []string) {
-	for _, ext := range strings.Fields(".go .proto .py .js .mjs .mts .sh .txt .yml .yaml .service") {
+	for ext := range strings.FieldsSeq(".go .proto .py .js .mjs .mts .sh .txt .yml .yaml .service") {
 		for _, name := range filesWith(t, checkout, ext) {
 			if path.Dir(name) != "internal/test/doccheck" {
 				names = append(names, name)

@@ -161,7 +161,7 @@ func (a *app) resumeFairKey(ctx context.Context, in *inspect.Inspector, queue, k
 	if !before.Paused {
 		a.note("The key was not paused; 'clatter queues keys' shows those that are.")
 	}
-	result := keyPauseResult{pauseResult: pauseResult{Name: queue}, Key: key}
+	result := keyPauseResult{Name: queue, Key: key}
 	return a.printLine(result, "Resumed key %s of %s.", display.Quote(key), display.Quote(queue))
 }
 

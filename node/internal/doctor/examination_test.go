@@ -24,7 +24,7 @@ func healthyExamination() *examination {
 	for i, role := range []string{RoleLeader, RoleVoter, RoleVoter, RoleClient} {
 		name := string(rune('a' + i))
 		e.Members = append(e.Members, Member{
-			Member: membership.Member{Name: name, State: membership.StateAlive}, Role: role, BuildLevel: 2, Note: membership.Note{Cluster: 1},
+			Name: name, State: membership.StateAlive, Role: role, BuildLevel: 2, Note: membership.Note{Cluster: 1},
 		})
 		e.views = append(e.views, &nodeView{name: name, Raft: node.Status{Applied: 7, Hash: 1}})
 	}

@@ -23,11 +23,11 @@ func TestANameAdvertisesTheAddressThatPeersCanDial(t *testing.T) {
 		"one machine":            {"::1 10.0.0.1 127.0.0.1", "127.0.0.1:2", "::", "127.0.0.1"},
 	} {
 		choice := addrChoice{port: 1, sourceFor: func(to netip.AddrPort) (netip.Addr, error) { return netip.ParseAddr(routes[to.Addr().String()]) }}
-		for _, seed := range strings.Fields(c.seeds) {
+		for seed := range strings.FieldsSeq(c.seeds) {
 			choice.seeds = append(choice.seeds, netip.MustParseAddrPort(seed))
 		}
 		var named []netip.Addr
-		for _, ip := range strings.Fields(c.named) {
+		for ip := range strings.FieldsSeq(c.named) {
 			named = append(named, netip.MustParseAddr(ip))
 		}
 		assert.Equal(t, c.want, choice.rank(named, netip.MustParseAddr(c.socket))[0].String(), claim)

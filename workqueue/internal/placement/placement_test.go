@@ -203,7 +203,7 @@ func (w *world) checkConstraints(n Node) {
 
 func TestAShardWithChoicesMakesRoomForOneWithout(t *testing.T) {
 	gpu := map[string]string{"gpu": "yes"}
-	slots, _ := new(Placer).Place([]Node{{Name: "a", Cap: 1, Labels: gpu}, {Name: "b", Cap: 1}}, []Shard{{Slot: Slot{Node: "a"}}, {Labels: gpu}}, 1)
+	slots, _ := new(Placer).Place([]Node{{Name: "a", Cap: 1, Labels: gpu}, {Name: "b", Cap: 1}}, []Shard{{Node: "a"}, {Labels: gpu}}, 1)
 	require.Equal(t, []Slot{{Node: "b"}, {Node: "a"}}, slots)
 }
 

@@ -47,7 +47,7 @@ func TestWhatExtendAcceptsIsAPlacementAtRest(t *testing.T) {
 
 func TestSpreadGivesASmallGroupToTheFirstNodesAndComesToRest(t *testing.T) {
 	nodes, pl := []Node{{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "d"}}, Placer{Spread: true}
-	shards := []Shard{{Slot: Slot{Node: "c"}}, {Slot: Slot{Node: "d", Chosen: true}}}
+	shards := []Shard{{Node: "c"}, {Node: "d", Chosen: true}}
 	for _, want := range []int{1, 0} {
 		slots, moves := pl.Place(nodes, shards, 10)
 		require.Equal(t, []Slot{{Node: "a"}, {Node: "d", Chosen: true}}, slots)

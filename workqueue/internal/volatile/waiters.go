@@ -195,7 +195,7 @@ func (e *Engine) onPoll(_ context.Context, _ string, _ uint64, req []byte) ([]by
 	var a peermsg.PollResponse
 	v := e.volatile(m.Queue)
 	for size := 0; a.Examined < min(len(m.Numbers), maxPolled) && size < peermsg.MaxBatchBytes; a.Examined++ {
-		t := peermsg.PolledTask{Number: m.Numbers[a.Examined], WaitResponse: peermsg.WaitResponse{Unknown: true}}
+		t := peermsg.PolledTask{Number: m.Numbers[a.Examined], Unknown: true}
 		if v != nil && m.Instance == e.Instance {
 			t.WaitResponse = v.peek(t.Number)
 		}

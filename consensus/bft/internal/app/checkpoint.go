@@ -142,7 +142,7 @@ func (a *App) readAccounts(r *wire.Reader) func() *account {
 	for n := r.Count(unlimited); n > 0 && r.OK(); n-- {
 		name := r.Text()
 		if a.accounts[name] == nil {
-			a.accounts[name] = &account{Member: bft.Member{Name: name}}
+			a.accounts[name] = &account{Name: name}
 		}
 		a.accounts[name].read(r)
 		all = append(all, a.accounts[name])

@@ -57,7 +57,7 @@ func (a *App) inheritCharges(old *App) {
 				continue // it was ephemeral
 			}
 			if a.accounts[c.payer.Name] == nil {
-				a.accounts[c.payer.Name] = &account{Member: bft.Member{Name: c.payer.Name}}
+				a.accounts[c.payer.Name] = &account{Name: c.payer.Name}
 			}
 			a.ledger.set(t, name, charge{a.accounts[c.payer.Name], c.size})
 		}

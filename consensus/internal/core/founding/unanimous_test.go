@@ -27,7 +27,7 @@ func TestMoreNodesThanExpectNeedEverySeed(t *testing.T) {
 	} {
 		r := Rules{Expect: 3, Voters: 3, Self: Identity{ID: 1, Addr: "a"}, Seeds: []string{"a", "b", "c", "d"}, SeedsListed: true}
 		for i, addr := range r.Seeds[1:] {
-			r.Seen = append(r.Seen, Candidate{Identity: Identity{ID: uint64(i + 2), Name: addr, Addr: addr}, Digest: r.Digest()})
+			r.Seen = append(r.Seen, Candidate{ID: uint64(i + 2), Name: addr, Addr: addr, Digest: r.Digest()})
 		}
 		c.change(&r)
 		if err := r.Judge(time.Hour); c.want == "" {

@@ -25,7 +25,7 @@ func TestAnArrivalWaitsForASecondCopyOfAStateInMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := &script{t: t}
 			s.play(c.view)
-			a := Arrival{Node: Node{ID: 9, Name: "new", Alive: true, Durable: true}, Fresh: true, Voters: 1, KeepsCopies: true, Commit: 90}
+			a := Arrival{ID: 9, Name: "new", Alive: true, Durable: true, Fresh: true, Voters: 1, KeepsCopies: true, Commit: 90}
 			short := s.view.Shortfall(a)
 			require.Equal(t, c.waits, short.Why != "", short.Why)
 			require.Equal(t, c.certain, short.Certain)
@@ -41,7 +41,7 @@ func TestAnArrivalWaitsForASecondCopyOfAStateInMemory(t *testing.T) {
 func TestANodeThatLacksADirectoryWaitsOnlyInAClusterThatBeganWithout(t *testing.T) {
 	s := &script{t: t}
 	s.play("commit 100\nvoter 1 a\nvoter 2 b\nvoter 3 c silent")
-	a := Arrival{Node: Node{ID: 9, Name: "new", Alive: true}, Fresh: true, Expects: true, Voters: 3}
+	a := Arrival{ID: 9, Name: "new", Alive: true, Fresh: true, Expects: true, Voters: 3}
 	require.Empty(t, s.view.Shortfall(a).Why)
 	s.view.BeganDiskless = true
 	require.Contains(t, s.view.Shortfall(a).Why, "without a Dir")

@@ -31,8 +31,8 @@ func (o *nameOrder) add(name string) {
 func (o *nameOrder) sorted() []string {
 	all := slices.Clone(o.recent)
 	slices.Sort(all)
-	for i := len(o.runs) - 1; i >= 0; i-- {
-		all = mergeNames(o.runs[i], all)
+	for _, run := range slices.Backward(o.runs) {
+		all = mergeNames(run, all)
 	}
 	return all
 }

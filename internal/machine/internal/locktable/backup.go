@@ -93,7 +93,7 @@ func (l *Table) Delays(now, elapsed uint64, succeeds bool) (kept Delays) {
 			continue
 		}
 		if len(kept) == 0 || kept[len(kept)-1].lock != n.lock {
-			kept = append(kept, lockDelay{timer: timer{lock: n.lock}})
+			kept = append(kept, lockDelay{lock: n.lock})
 		}
 		d, until := &kept[len(kept)-1], table.Later(now, total-elapsed)
 		if len(n.slots) == 0 {

@@ -66,7 +66,7 @@ func (l *Table) postpone(k *lock, closed uint64, shares ...share) {
 	}
 	u := l.used(k)
 	if u.delay == nil {
-		u.delay = &lockDelay{timer: timer{at: 1<<64 - 1, lock: k}}
+		u.delay = &lockDelay{at: 1<<64 - 1, lock: k}
 		l.timers.Push(&u.delay.timer)
 		l.delays++
 	}

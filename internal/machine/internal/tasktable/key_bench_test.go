@@ -22,7 +22,7 @@ func newKeyDriver(tb testing.TB, perKey command.PerKeySettings) *keyDriver {
 	d := &keyDriver{rig: newRig(tb), clock: 1}
 	d.bounds.Finished, d.worker = 1000, d.open()
 	d.run(command.OpQueue, &command.QueueSettings{Queue: "q"})
-	d.run(command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q", PerKey: perKey}, Set: command.SetPerKey})
+	d.run(command.OpOverrideQueue, &command.OverrideQueue{Queue: "q", PerKey: perKey, Set: command.SetPerKey})
 	d.run(command.OpWant, &command.Want{Queue: "q", N: 1 << 40})
 	return d
 }

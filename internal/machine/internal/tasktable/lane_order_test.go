@@ -13,7 +13,7 @@ import (
 func deadLane(tb testing.TB, n int) (r *rig, redrive func()) {
 	r = newRig(tb)
 	s := r.open()
-	r.do(s, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Grouping: command.Grouping{Opens: true}}}})
+	r.do(s, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Opens: true}}})
 	q := r.queues["q"]
 	after := []command.TaskID{r.tasks.ID(q.all.Last)}
 	for range n {

@@ -177,8 +177,8 @@ func (t *Table) insert(c *claim) {
 }
 
 func (t *Table) drop(match func(*claim) bool) {
-	for i := len(t.claims) - 1; i >= 0; i-- {
-		if c := t.claims[i]; match(c) {
+	for _, c := range slices.Backward(t.claims) {
+		if match(c) {
 			t.remove(c)
 		}
 	}

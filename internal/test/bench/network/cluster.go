@@ -47,7 +47,7 @@ func withCluster(ctx context.Context, v variant, rtt time.Duration, use func(*cl
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 
-	c := &cluster{link: link{delay: rtt / 2}}
+	c := &cluster{delay: rtt / 2}
 	defer c.closeDevices()
 	var running sync.WaitGroup
 	defer running.Wait()

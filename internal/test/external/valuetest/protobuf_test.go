@@ -60,7 +60,7 @@ func TestOpenAndHybridMessagesArrive(t *testing.T) {
 	run(t, func(r *rig) {
 		arrivesEverywhere(r, &open.M1{Foo: proto.Int32(4711), GetFoo_: proto.Int32(0)})
 		arrivesEverywhere(r, hybrid.M1_builder{Foo: proto.Int32(4711)}.Build())
-		arrivesEverywhere(r, &base.BaseMessage{Field: proto.String("without extensions")})
+		arrivesEverywhere(r, &base.BaseMessage{Field: new("without extensions")})
 		arrivesEverywhere(r, embeds{hybrid.M1_builder{Foo: proto.Int32(4711)}.Build(), "beside"})
 	})
 }
@@ -129,7 +129,7 @@ func TestAOneofNeedsAWrapper(t *testing.T) {
 
 func TestExtensionsNeedAWrapper(t *testing.T) {
 	run(t, func(r *rig) {
-		m := &base.BaseMessage{Field: proto.String("a")}
+		m := &base.BaseMessage{Field: new("a")}
 		proto.SetExtension(m, ext.E_ExtensionInt32, int32(4711))
 		needsWrapper(r, m)
 		refused(r, inJSON(m), useProto)

@@ -43,7 +43,7 @@ const term = 2
 // add puts a command into the next entry, unless the cluster version does not have it. c is nil for a
 // command without a session. The result is valid until the next command is added.
 func (b *builder) add(c *client, op command.Op, body command.Message) *call {
-	one := call{Cmd: command.Cmd{Op: op}, accept: []command.Code{command.OK, command.Queued}}
+	one := call{Op: op, accept: []command.Code{command.OK, command.Queued}}
 	if op.Since() > b.version {
 		return &one
 	}

@@ -23,7 +23,7 @@ func (b *builder) schedules() {
 	register := func(name, schedule string, timing uint64) {
 		send(command.Cron{
 			Name: name, Schedule: schedule, New: true,
-			CronRequest: command.CronRequest{CronDefinition: command.CronDefinition{Timing: timing, Options: 1}},
+			Timing: timing, Options: 1,
 		})
 	}
 	for i := range many {
@@ -39,11 +39,11 @@ func (b *builder) schedules() {
 	b.stepWall(ahead)
 	send(command.Cron{Name: busy, Ticks: []uint64{uint64(b.wall)}, Tasks: task})
 	b.stepWall(-ahead)
-	send(command.Cron{Name: busy, CronRequest: command.CronRequest{Rewind: true}})
+	send(command.Cron{Name: busy, Rewind: true})
 	if b.version >= version.WallClockTicks {
 		b.wait(time.Second)
 		send(command.Cron{
-			Name: busy, Ticks: []uint64{uint64(b.wall)}, Tasks: []command.TaskSpec{{}}, CronRequest: command.CronRequest{LocalTicks: b.localTicks()},
+			Name: busy, Ticks: []uint64{uint64(b.wall)}, Tasks: []command.TaskSpec{{}}, LocalTicks: b.localTicks(),
 		})
 	}
 	if b.version < version.Third {
@@ -51,7 +51,7 @@ func (b *builder) schedules() {
 	}
 	b.do(b.app, command.OpControlCron, &command.ControlCron{Queue: queue, Name: busy, Action: command.CronRun})
 	send(command.Cron{Name: busy})
-	send(command.Cron{Name: busy, Ticks: []uint64{uint64(last.Requested)}, Tasks: task, CronRequest: command.CronRequest{Manual: true}})
+	send(command.Cron{Name: busy, Ticks: []uint64{uint64(last.Requested)}, Tasks: task, Manual: true})
 	b.do(b.app, command.OpControlCron, &command.ControlCron{Queue: queue, Name: busy, Action: command.CronPause})
 }
 
@@ -69,7 +69,7 @@ func (b *builder) storedSchedules() {
 	for _, name := range []string{"backs off", "ticked"} {
 		b.do(b.app, command.OpPutCron, &command.PutCron{
 			Queue: queue, Name: name, Schedule: "0 0 * * * UTC", Timing: 1,
-			CronTemplate: command.CronTemplate{Task: task, CatchUp: command.RunAll, Expire: uint64(long)},
+			Task: task, CatchUp: command.RunAll, Expire: uint64(long),
 		})
 	}
 

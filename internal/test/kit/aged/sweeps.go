@@ -12,11 +12,11 @@ func (b *builder) openSweeps() {
 	}
 	const cancelled, purged = "aged/cancelled", "aged/purged"
 	b.keepResults(cancelled)
-	opens := command.TaskSpec{Grouping: command.Grouping{Opens: true}}
+	opens := command.TaskSpec{Opens: true}
 	group := b.submit(cancelled, opens)[0]
 	members, finals := make([]command.TaskSpec, many), make([]command.TaskSpec, many)
 	for i := range many {
-		members[i], finals[i] = command.TaskSpec{OrderKey: "key", Grouping: command.Grouping{Group: group, GroupQueue: cancelled}}, opens
+		members[i], finals[i] = command.TaskSpec{OrderKey: "key", Group: group, GroupQueue: cancelled}, opens
 	}
 	const unfinished = 1<<command.StateStopping - 1
 	filter := command.TaskFilter{States: unfinished, OrderKey: "key", Older: 1, IDs: b.submit(cancelled, members...), Group: group}
@@ -34,7 +34,7 @@ func (b *builder) supersededTask() {
 	}
 	const queue = "aged/superseded"
 	b.keepResults(queue)
-	spec := command.TaskSpec{Unique: "price", Debounce: command.Debounce{Replace: true}}
+	spec := command.TaskSpec{Unique: "price", Replace: true}
 	b.submit(queue, spec)
 	worker := b.open("worker")
 	b.finish(worker, queue, b.claim(worker, queue, 1)[0], command.End{How: command.EndDead, Err: "failed"})

@@ -49,7 +49,7 @@ const allSettings = command.SetMaxReady | command.SetRetention | command.SetMaxR
 
 // keepResults makes a queue keep its finished tasks for as long as the tests run.
 func (b *builder) keepResults(queue string) {
-	b.do(b.app, command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: queue, Retention: long}, Set: command.SetRetention})
+	b.do(b.app, command.OpQueue, &command.Declaration{Queue: queue, Retention: long, Set: command.SetRetention})
 }
 
 // queues leaves queues that are declared, overridden, paced, paused and waited on.
@@ -130,7 +130,7 @@ func (b *builder) tasks() {
 		previous = b.submit(queue, s)
 	}
 	b.submit(queue, command.TaskSpec{Payload: value(1, 300<<10)}) // one record above every buffer
-	b.submit(queue, command.TaskSpec{Unique: "debounced", Delay: long, Debounce: command.Debounce{Replace: true, MaxDelay: long}})
+	b.submit(queue, command.TaskSpec{Unique: "debounced", Delay: long, Replace: true, MaxDelay: long})
 	b.do(b.app, command.OpTxn, &command.Txn{
 		Ops:     []command.KeyOp{{Kind: command.KeyPut, Key: "aged/gate"}},
 		Submits: []command.Submit{{Queue: queue, Tasks: []command.TaskSpec{{Gated: true}}}},
@@ -230,9 +230,9 @@ func (b *builder) groups() {
 	}
 	const queue = "aged/groups"
 	b.keepResults(queue)
-	opens := command.TaskSpec{Grouping: command.Grouping{Opens: true}}
+	opens := command.TaskSpec{Opens: true}
 	member := func(group command.TaskID) command.TaskSpec {
-		return command.TaskSpec{Grouping: command.Grouping{Group: group, GroupQueue: queue}}
+		return command.TaskSpec{Group: group, GroupQueue: queue}
 	}
 	finals := b.submit(queue, opens, opens)
 	members := b.submit(queue, member(finals[0]), member(finals[0]), member(finals[0]), member(finals[1]))

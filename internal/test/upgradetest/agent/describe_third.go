@@ -27,7 +27,7 @@ const settings = `NAME=a CLUSTER=shop DIR=data LISTEN=127.0.0.1:1 TCP=always ADV
 
 // describeSettings lists the fields that node.ConfigFromEnv sets for each variable. It clears the environment.
 func describeSettings() (facts []string) {
-	for _, setting := range strings.Fields(settings) {
+	for setting := range strings.FieldsSeq(settings) {
 		name, value, _ := strings.Cut(setting, "=")
 		os.Clearenv()
 		check(os.Setenv("CLATTER_"+name, value))

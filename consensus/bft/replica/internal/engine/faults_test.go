@@ -234,7 +234,7 @@ func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
 		// A faulty replica proposes, unchecked, mallory's command to close alice's session, and garbage.
 		end := command.Cmd{Session: lease.GuardOf(hold.Guard()).Hold.Session, Seq: 1 << 20, Op: command.OpCloseSession}
 		batch := wire.Batch{
-			Stream: wire.Stream{Client: wire.ClientID{1}, Birth: uint64(c.top())}, Number: 1, Step: faulty[0].server.Status().Step,
+			Client: wire.ClientID{1}, Birth: uint64(c.top()), Number: 1, Step: faulty[0].server.Status().Step,
 			Calls: []wire.Call{{ID: 1, Kind: wire.CallCommand, Body: end.Encode()}},
 		}
 		signed := wire.Sign(wire.KindBatch, c.charter.Name, c.members["mallory"], batch.Encode())
@@ -256,7 +256,7 @@ func TestARequestThatReachesOneReplicaIsOrdered(t *testing.T) {
 	c := newCluster(t, 4, 0)
 	c.await("the first block", func() bool { return c.top() > 0 })
 	c.level(c.hosts...)
-	batch := wire.Batch{Stream: wire.Stream{Birth: 1}, Number: 1, Calls: []wire.Call{{ID: 1, Kind: wire.CallQuery}}}
+	batch := wire.Batch{Birth: 1, Number: 1, Calls: []wire.Call{{ID: 1, Kind: wire.CallQuery}}}
 	for _, h := range c.hosts {
 		batch.Client[0]++
 		tx := wire.Sign(wire.KindBatch, c.charter.Name, c.members["alice"], batch.Encode())

@@ -127,8 +127,8 @@ func TestAReplicaBehindThePrunedLogRefusesFalseCheckpoints(t *testing.T) {
 }
 
 func TestACheckpointNeedsMoreThanFReplicas(t *testing.T) {
-	truth := offer{Checkpoint: datadir.Checkpoint{Height: 10, Size: 5, Header: []byte("true")}}
-	lie := offer{Checkpoint: datadir.Checkpoint{Height: 20, Size: 5, Header: []byte("false")}}
+	truth := offer{Height: 10, Size: 5, Header: []byte("true")}
+	lie := offer{Height: 20, Size: 5, Header: []byte("false")}
 	huge := truth
 	huge.Size = math.MaxInt64
 	assert.Empty(t, confirmed([][]offer{{lie, lie}, {truth}, {huge}}, 1))

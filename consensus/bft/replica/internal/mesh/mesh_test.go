@@ -34,7 +34,7 @@ func newEnds(t *testing.T, protocols ...string) []*end {
 	for i, key := range keys {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		e := &end{Peer: Peer{Addr: l.Addr().String(), Key: ed25519.PublicKey(key[32:])}, got: make(chan Frame, 16), ended: make(chan error, 1)}
+		e := &end{Addr: l.Addr().String(), Key: ed25519.PublicKey(key[32:]), got: make(chan Frame, 16), ended: make(chan error, 1)}
 		e.Mesh, err = New(Config{Key: key, Protocol: protocols[i], Listener: l, Log: slog.New(slog.DiscardHandler), Serve: e.read})
 		require.NoError(t, err)
 		e.Listen()

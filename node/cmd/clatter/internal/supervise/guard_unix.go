@@ -48,7 +48,7 @@ func Guard(arg string) error {
 		return fmt.Errorf("read the command: %w", err)
 	}
 	if clock() >= p.Deadline-p.Grace {
-		return out.Encode(report{Done: true, Result: Result{Stopped: true}})
+		return out.Encode(report{Done: true, Stopped: true})
 	}
 	t, err := newTree()
 	if err == nil {

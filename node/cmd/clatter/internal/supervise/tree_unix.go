@@ -158,7 +158,7 @@ func (t *tree) signalExcept(s syscall.Signal, has func(process) bool) []process 
 
 func (t *tree) program() process {
 	group, _ := unix.Getpgid(t.pid) // it may have ended
-	return process{id: id{pid: t.pid}, group: group}
+	return process{pid: t.pid, group: group}
 }
 
 func (t *tree) signalProgram(s syscall.Signal) {
