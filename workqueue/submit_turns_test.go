@@ -126,3 +126,41 @@ func TestFullQueueRefusesManyKeysWithinAFewRoundTrips(t *testing.T) {
 		assert.Zero(t, late.Load())
 	})
 }
+
+// No refusal answers a submit with an affinity, so each has to ask the cluster.
+func TestFullQueueKeepsTurnsBesideSubmitsThatShareNoRefusal(t *testing.T) {
+	testsize.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, c := t.Context(), nodetest.New(t, 3)
+		q, err := workqueue.Open[int](c.Node((c.Index(c.WaitLeader(ctx))+1)%3), "jobs", workqueue.Config{MaxReady: 100})
+		require.NoError(t, err)
+		_, err = q.SubmitSlice(ctx, make([]int, 100))
+		require.NoError(t, err)
+		c.SetLinks(memnet.Rule{Delay: 10 * time.Millisecond})
+		const roundTrip = 40 * time.Millisecond
+
+		var stop atomic.Bool
+		var callers sync.WaitGroup
+		affinity := workqueue.Affinity(map[string]string{"zone": "a"}, false)
+		for i := range 200 {
+			callers.Go(func() {
+				time.Sleep(time.Duration(i) * time.Millisecond % roundTrip)
+				for !stop.Load() {
+					_, err := q.SubmitSlice(ctx, make([]int, 20), workqueue.FairKey("flood"), affinity)
+					assert.ErrorIs(t, err, workqueue.ErrFull)
+				}
+			})
+		}
+
+		var longest time.Duration
+		for range 12 {
+			began := time.Now()
+			_, err := q.Submit(ctx, 0, workqueue.FairKey("quiet"))
+			assert.ErrorIs(t, err, workqueue.ErrFull)
+			longest = max(longest, time.Since(began))
+		}
+		stop.Store(true)
+		callers.Wait()
+		assert.Less(t, longest, 5*roundTrip)
+	})
+}

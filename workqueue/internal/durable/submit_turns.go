@@ -114,12 +114,11 @@ func (b *submitter) nextWaiting(now time.Duration) *submission {
 	if b.turns.waiting.Len() == 1 || b.outbox.Skips(w, now) {
 		return w.Call
 	}
-	l, _ := b.turns.waiting.Front().Value.(*keyLine)
-	s := b.nextOf(l, now)
-	if b.full.holdsBack(s, b.aloft, now) {
-		return w.Call // a refusal answers the oldest of all keys, which need no turn for that
+	if b.full.covers(w.Call) { // it is not sent, so it needs no turn
+		return w.Call
 	}
-	return s
+	l, _ := b.turns.waiting.Front().Value.(*keyLine)
+	return b.nextOf(l, now)
 }
 
 // nextOf returns the submission that a waiting key sends next. b.mu is held.
