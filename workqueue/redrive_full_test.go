@@ -14,7 +14,7 @@ import (
 )
 
 // pausedAndFull returns a queue in which the first task of key "a" is dead, and has paused the key. Its next tasks have
-// filled the key or the queue. Every other attempt succeeds, and sends its payload to the channel.
+// filled the key or the queue. Negative payloads die. Every other attempt succeeds, and sends its payload to the channel.
 func pausedAndFull(t *testing.T, cfg workqueue.Config, opts ...workqueue.TaskOption) (*workqueue.Queue[int], <-chan int) {
 	ctx, done := t.Context(), make(chan int, 100)
 	q, err := workqueue.Open[int](nodetest.Single(t), "events", cfg)
@@ -27,6 +27,9 @@ func pausedAndFull(t *testing.T, cfg workqueue.Config, opts ...workqueue.TaskOpt
 				failed = true
 				task.PauseKey(math.MaxInt64)
 				return workqueue.Dead(errors.New("the receiver is down"))
+			}
+			if task.Payload < 0 {
+				return workqueue.Dead(errors.New("the payload is negative"))
 			}
 			done <- task.Payload
 			return nil
@@ -68,6 +71,20 @@ func TestRedriveReportsTasksThatAFullKeyLeavesDead(t *testing.T) {
 
 		require.NoError(t, q.OverrideKey(ctx, "a", workqueue.Overrides{MaxReadyPerKey: 4}))
 		n, err = q.Redrive(ctx, workqueue.Filter{})
+		require.NoError(t, err)
+		require.Equal(t, 1, n)
+	})
+}
+
+func TestRedriveThatReachesItsLimitReportsNoFullKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		q, _ := pausedAndFull(t, workqueue.Config{MaxReadyPerKey: 3})
+		other, err := q.Submit(ctx, -1, workqueue.FairKey("b"))
+		require.NoError(t, err)
+		_, _ = q.Wait(ctx, other)
+
+		n, err := q.Redrive(ctx, workqueue.Filter{Limit: 1})
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
 	})
