@@ -114,7 +114,7 @@ func (in *Inspector) RunAllNow(ctx context.Context, queue string, f workqueue.Fi
 }
 
 // StaysDead says why Redrive may skip a dead task that is named by its ID.
-const StaysDead = "a predecessor has not succeeded (redrive that first), the fair key is full, or another task has the unique key"
+const StaysDead = "a predecessor has not succeeded (redrive that first), or another task has the unique key"
 
 // CheckRedrive refuses a redrive in a saga's queue, where it would continue no run.
 func CheckRedrive(queue string) error {
