@@ -24,7 +24,7 @@ var update = flag.Bool("update", false, "rewrite the output in testdata")
 //
 //	reset [version=N]     begin with an empty scheduler
 //	upgrade               migrate it to version 3
-//	ready NAME [n=N] [key=K] [priority=N] [rank=R] [needs=A,B] [prefers=A,B] [excludes=READER] [front]
+//	ready NAME [n=N] [key=K] [priority=N] [rank=R] [needs=A,B] [prefers=A,B] [excludes=READER [upto=WORKER]] [front]
 //	wait WORKER [busy] [labels=A,B] [reader=N] [minrank=R]
 //	withdraw WORKER
 //	close KEY, open KEY
@@ -126,6 +126,9 @@ func (s *script) submit(a args) {
 	}
 	if reader := s.number(a.option("excludes"), 0); reader != 0 {
 		c.Excluded = Excluded{{Reader: uint64(reader)}}
+	}
+	if newest := a.option("upto"); newest != "" {
+		c.Excluded[0].UpTo = s.worker(newest).Session.ID
 	}
 
 	x := &scriptTask{
