@@ -52,8 +52,3 @@ func (all *Keys) OldestExpiring() (letter taskstore.Ref, at uint64) {
 	}
 	return all.expiring[0].OldestLetter(), all.expiring[0].oldestDeath
 }
-
-// PausedWithoutEnd reports whether only a resume ends the key's pause. c may be nil.
-func (c *Account) PausedWithoutEnd() bool {
-	return c != nil && c.throttle != nil && c.throttle.paused == Never
-}

@@ -32,6 +32,11 @@ type throttle struct {
 // Asleep reports whether its rate or a pause has closed the key.
 func (c *Account) Asleep() bool { return c.throttle != nil && c.throttle.asleep }
 
+// Paused reports whether a pause of the key lasts beyond now. c may be nil.
+func (c *Account) Paused(now uint64) bool {
+	return c != nil && c.throttle != nil && c.throttle.paused > now
+}
+
 func (c *Account) idle() bool { return c.ready == 0 && c.running == 0 }
 
 // overrides returns the key's override if that has the setting, and otherwise nil. c may be nil.
