@@ -83,3 +83,18 @@ func TestRetryOfAControlWarnsOfAMissingQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryOfRemoveCronSparesAScheduleThatWasAddedSince(t *testing.T) {
+	d, _ := answeredLate(command.Result{})
+	err := d.RemoveCron(t.Context(), "nightly")
+	require.ErrorIs(t, err, consensus.ErrUnknown)
+
+	running, stop := context.WithCancelCause(t.Context())
+	defer stop(nil)
+	d.crons = map[string]*timetable{"nightly": {stop: stop}}
+
+	_, err = consensus.Retry[any](t.Context(), err)
+	require.NoError(t, err)
+	require.NoError(t, running.Err())
+	require.Len(t, d.crons, 1)
+}
