@@ -60,8 +60,8 @@ func (l *Lock) Waited(token uint64, err error) {
 		return
 	}
 	l.waited = time.Since(l.began)
-	for _, v := range slices.Backward(l.ends) {
-		l.set.guard("Wait", func() { v(token, err) })
+	for _, end := range slices.Backward(l.ends) {
+		l.set.guard("Wait", func() { end(token, err) })
 	}
 }
 
