@@ -95,7 +95,8 @@ func TestLargeSubmitGetsItsTurnAmongOtherKeys(t *testing.T) {
 	}
 }
 
-// One refusal answers all that waited before it, which must not wait for the turns of their keys.
+// One refusal answers all that waited before it, which must not wait for the turns of their keys. It does not answer
+// a submit with a unique key, which must not hold them up either.
 func TestFullQueueRefusesManyKeysWithinAFewRoundTrips(t *testing.T) {
 	testsize.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -109,7 +110,11 @@ func TestFullQueueRefusesManyKeysWithinAFewRoundTrips(t *testing.T) {
 
 		var late atomic.Int64
 		var callers sync.WaitGroup
-		for range 50 {
+		for round := range 50 {
+			callers.Go(func() {
+				_, err := q.Submit(ctx, 0, workqueue.FairKey("49"), workqueue.Unique(fmt.Sprint(round), 0))
+				assert.ErrorIs(t, err, workqueue.ErrFull)
+			})
 			for key := range 50 {
 				callers.Go(func() {
 					began := time.Now()

@@ -28,6 +28,7 @@ type fullness struct {
 	entered  uint64 // the number of the last submission that it may answer
 	least    load
 	headroom command.Headroom
+	isNew    bool // takeRefused has not seen it
 }
 
 // recent reports whether the queue is probably still full.
@@ -60,7 +61,7 @@ func (u *fullness) note(f *flight, r *reply, part int, now time.Duration) {
 	if !s.needsOnlyRoom() || (u.entered >= f.entered && u.covers(s)) {
 		return
 	}
-	u.reply, u.part, u.entered = r, part, f.entered
+	u.reply, u.part, u.entered, u.isNew = r, part, f.entered, true
 	u.least, u.headroom = load{len(s.tasks), s.size}, s.headroom
 	if atMaxReady(r.results[part]) {
 		u.least.bytes = 0
@@ -70,6 +71,28 @@ func (u *fullness) note(f *flight, r *reply, part int, now time.Duration) {
 // holdsBack reports whether s has to wait because it would probably be refused, and the tasks aloft ask already.
 func (u *fullness) holdsBack(s *submission, aloft int, now time.Duration) bool {
 	return u.recent(now) && aloft >= u.window && u.resembles(s)
+}
+
+// takeRefused takes the submissions that a new refusal answers out of the outbox. They are not sent, so they wait for
+// no turn. b.mu is held.
+func (b *submitter) takeRefused() (refused []*submission) {
+	if !b.full.isNew {
+		return nil
+	}
+	b.full.isNew = false
+
+	for s := range b.outbox.All() {
+		if s.number > b.full.entered {
+			break
+		}
+		if b.full.resembles(s) {
+			refused = append(refused, s)
+		}
+	}
+	for _, s := range refused {
+		b.takeOut(s)
+	}
+	return refused
 }
 
 // covers reports whether the refusal is a true answer to s.

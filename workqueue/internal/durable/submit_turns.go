@@ -114,9 +114,6 @@ func (b *submitter) nextWaiting(now time.Duration) *submission {
 	if b.turns.waiting.Len() == 1 || b.outbox.Skips(w, now) {
 		return w.Call
 	}
-	if b.full.covers(w.Call) { // it is not sent, so it needs no turn
-		return w.Call
-	}
 	l, _ := b.turns.waiting.Front().Value.(*keyLine)
 	return b.nextOf(l, now)
 }
