@@ -67,11 +67,7 @@ func (c *cluster) repeatFlights(now time.Time) {
 		// If the batch was executed and its letter lost, only a later letter can show that.
 		if t.probe == nil || t.probe.over {
 			q := ask.Version().Raw
-			t.probe = &call{
-				Kind: wire.CallQuery, Body: command.Encode(&q),
-				urgent: true,
-				done:   make(chan struct{}),
-			}
+			t.probe = &call{Kind: wire.CallQuery, Body: command.Encode(&q), urgent: true, done: make(chan struct{})}
 			t.add(t.probe)
 		}
 	}

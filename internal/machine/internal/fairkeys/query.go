@@ -30,13 +30,11 @@ func (all *Keys) Stats(key string, full func(*Account) bool, now Moment) command
 	if own := c.overrides(command.KeyOverridable); own != nil {
 		stats.Override = *own
 	}
-	if c.paused(now) {
+	if c.Paused(now.Real) {
 		stats.PausedUntil = now.wallAt(c.throttle.paused)
 	}
 	return stats
 }
-
-func (c *Account) paused(now Moment) bool { return c.throttle != nil && c.throttle.paused > now.Real }
 
 func (c *Account) tasks() uint64 { return uint64(c.unstarted) + uint64(c.running) + uint64(c.dead) }
 
@@ -55,7 +53,7 @@ func (all *Keys) List(full func(*Account) bool, now Moment) (list command.FairKe
 
 	largest := make([]*Account, 0, command.MaxListedKeys+1)
 	for _, c := range all.byKey {
-		if c.tasks() == 0 && !c.paused(now) && c.overrides(command.KeyOverridable) == nil {
+		if c.tasks() == 0 && !c.Paused(now.Real) && c.overrides(command.KeyOverridable) == nil {
 			continue
 		}
 

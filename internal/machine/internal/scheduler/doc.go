@@ -15,8 +15,8 @@
 //  1. The highest priority goes first, unless a lower one was skipped 32 times (aging.go).
 //  2. Tasks that have lost a worker go before the others ([Rank]).
 //  3. Fair keys take turns, and the tasks without a key count as one more key (turns.go).
-//  4. The lowest rank goes first, and then the task that has been ready the longest. Between two lines, it is the
-//     task that was submitted first.
+//  4. The lowest rank goes first, and then the task that has been ready the longest. Between tasks with different
+//     constraints (see [Line]), it is the one that was submitted first.
 //
 // Workers take turns too, those without a task first (workers.go).
 //

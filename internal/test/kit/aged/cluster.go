@@ -16,9 +16,10 @@ func (b *builder) bootstrap() {
 		{{Op: command.SeatRemove, ID: 3}},
 	} {
 		b.index++
-		refused, err := b.m.Reconfigure(b.index, term, &command.SeatChange{Steps: steps,
-			Change: uint64(i + 1), After: uint64(i),
-			Seats: []command.Seat{{ID: 2, Name: "standby", Zone: "b", Durable: true}, {ID: 3, Name: "removed", Durable: true}}})
+		refused, err := b.m.Reconfigure(b.index, term, &command.SeatChange{
+			Steps: steps, Change: uint64(i + 1), After: uint64(i),
+			Seats: []command.Seat{{ID: 2, Name: "standby", Zone: "b", Durable: true}, {ID: 3, Name: "removed", Durable: true}},
+		})
 		b.check(refused)
 		b.check(err)
 	}

@@ -26,8 +26,7 @@ func (b *builder) taskHistory() {
 	worker := b.open("worker")
 	b.finish(worker, queue, b.claim(worker, queue, 1)[0], command.End{How: command.EndDone})
 
-	cron := command.Cron{Queue: queue, Name: "nightly", Schedule: "@daily", New: true,
-		CronDefinition: command.CronDefinition{Timing: 1, Options: 1}}
+	cron := command.Cron{Queue: queue, Name: "nightly", Schedule: "@daily", New: true, Timing: 1, Options: 1}
 	var registered command.CronAnswer
 	if r := b.do(b.app, command.OpCron, &cron); b.err == nil {
 		b.check(command.Decode(r.Body, &registered))

@@ -21,10 +21,7 @@ func (b *builder) schedules() {
 		}
 	}
 	register := func(name, schedule string, timing uint64) {
-		send(command.Cron{
-			Name: name, Schedule: schedule, New: true,
-			Timing: timing, Options: 1,
-		})
+		send(command.Cron{Name: name, Schedule: schedule, New: true, Timing: timing, Options: 1})
 	}
 	for i := range many {
 		register(name("schedule", i), "@daily", 1)
