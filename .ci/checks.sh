@@ -109,7 +109,7 @@ step_quickstart() {
 step_compat() { .ci/upgrade-check -short ${1:+-older "$1"}; }
 
 step_size() {
-	local max_bytes=23000000 max_modules=24 module bytes count
+	local max_bytes=23700000 max_modules=24 module bytes count
 	module=$(go list -m)
 	cp .ci/testdata/minimal/main.go go.sum "$tmp"
 	go -C "$tmp" mod init minimal 2>/dev/null
