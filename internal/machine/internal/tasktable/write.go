@@ -69,7 +69,7 @@ func writeOwnerOrWorker(k *codec.Coder, id codec.RecordID) (link any, ok bool) {
 	w := id.Addr.(*worker)
 	k.String(&w.queue.settings.Queue)
 	k.Uint64(&w.want)
-	w.Worker.Fields(k)
+	w.Fields(k)
 	return w.queue.table.tasks.ID(w.claims.First), true
 }
 
